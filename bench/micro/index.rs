@@ -3,7 +3,8 @@
 use std::hint::black_box;
 
 use corelog_core::id::{Offset, Timestamp};
-use corelog_core::log::{POINT_SPACING, Points};
+use corelog_core::limits::POINT_SPACING;
+use corelog_core::log::Points;
 use criterion::{BenchmarkId, Criterion};
 
 fn main() {

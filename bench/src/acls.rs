@@ -1,8 +1,8 @@
 //! `acls`: creates many ACLs around a topic, so that a later load shows what they cost.
 
 use clap::Args;
-use corelog_core::acl::{Operation, PatternType, Permission, ResourceType};
 use corelog_measure::address::Address;
+use corelog_metadata::acl::{Operation, PatternType, Permission, ResourceType};
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::acls::{AclCreation, CreateAclsRequest};

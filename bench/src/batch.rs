@@ -4,15 +4,15 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use clap::{Args, ValueEnum};
-use corelog_core::id::Timestamp;
-use corelog_core::record::builder::BatchTooLarge;
-use corelog_core::record::{BatchBuilder, Codec, NewRecord};
+use corelog_base::id::Timestamp;
+use corelog_base::record::builder::BatchTooLarge;
+use corelog_base::record::{BatchBuilder, Codec, NewRecord};
 use corelog_measure::mark::Mark;
 use corelog_measure::random::digits;
 use corelog_measure::units;
 use serde::Serialize;
 
-// Places in a v2 batch, as `corelog_core::record::batch` draws it.
+// Places in a v2 batch, as `corelog_base::record::batch` draws it.
 const CRC_AT: usize = 17;
 const CRC_FROM: usize = 21;
 const ATTRIBUTES_LOW_AT: usize = 22;
@@ -218,8 +218,8 @@ fn renew_crc(batch: &mut [u8]) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use corelog_core::record::batch::crc_matches;
-    use corelog_core::record::{BatchHeader, Records, Rules, validate};
+    use corelog_base::record::batch::crc_matches;
+    use corelog_base::record::{BatchHeader, Records, Rules, validate};
 
     fn spec(record_size: u64, batch_bytes: u64) -> BatchSpec {
         BatchSpec::plain(record_size, Fill::Bytes(batch_bytes))

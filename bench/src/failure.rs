@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use corelog_core::record::builder::BatchTooLarge;
+use corelog_base::record::builder::BatchTooLarge;
 
 use crate::client::ClientError;
 use crate::topic::TopicError;

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
 use clap::Args;
-use corelog_core::record::batch::{self, crc_matches};
+use corelog_base::record::batch::{self, crc_matches};
 use corelog_measure::latencies::Latencies;
 use corelog_measure::process::{Pid, Usage, thread_ends};
 use corelog_measure::report::{Report, Second};
@@ -426,7 +426,7 @@ pub(crate) fn answer_fetches(topic: &Topic) -> Result<(), Failure> {
 mod tests {
     use super::*;
     use crate::batch::{BatchSpec, Fill};
-    use corelog_core::id::{LeaderEpoch, Offset};
+    use corelog_base::id::{LeaderEpoch, Offset};
 
     /// Three batches of two records from offset 10 on, with the length of one.
     fn log() -> (Vec<u8>, usize) {

@@ -9,7 +9,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
-use corelog_core::record::batch;
+use corelog_base::record::batch;
 use corelog_measure::latencies::Latencies;
 use corelog_measure::report::Report;
 use corelog_wire::api::ApiKey;
@@ -287,7 +287,7 @@ impl Session {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use corelog_core::id::{LeaderEpoch, Offset};
+    use corelog_base::id::{LeaderEpoch, Offset};
     use corelog_wire::messages::fetch::{FetchableTopicResponse, PartitionData};
 
     use super::*;

@@ -255,7 +255,7 @@ fn bytes_of(frame: Frame) -> impl Iterator<Item = Bytes> {
 pub(crate) mod tests {
     use super::*;
     use crate::batch::{BatchSpec, Fill};
-    use corelog_core::record::batch::{BatchHeader, crc_matches};
+    use corelog_base::record::batch::{BatchHeader, crc_matches};
     use corelog_wire::api::{ApiKey, Message};
     use corelog_wire::header::RequestHeader;
     use corelog_wire::reader::Reader;

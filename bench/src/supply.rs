@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use corelog_core::record::builder::BatchTooLarge;
+use corelog_base::record::builder::BatchTooLarge;
 
 use crate::batch::{Batch, BatchSpec};
 use crate::keys;
@@ -73,7 +73,7 @@ impl Supply {
 mod tests {
     use super::*;
     use crate::batch::Fill;
-    use corelog_core::record::{BatchHeader, Records};
+    use corelog_base::record::{BatchHeader, Records};
 
     #[test]
     fn keyed_batches_differ_in_their_keys_alone() {

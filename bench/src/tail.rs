@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use clap::Args;
-use corelog_core::record::{Records, batch};
+use corelog_base::record::{Records, batch};
 use corelog_measure::latencies::Latencies;
 use corelog_measure::mark::Mark;
 use corelog_measure::report::Report;

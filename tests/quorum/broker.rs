@@ -12,8 +12,8 @@ use corelog_core::quorum::foundation::Foundation;
 use corelog_core::quorum::request::{
     BrokerRegistration, ControllerError, Leader, Request, Response,
 };
-use corelog_core::quorum::settings::CORELOG_VERSION;
 use corelog_core::record::batch::split;
+use corelog_core::settings::controller::CORELOG_VERSION;
 
 use crate::client::{ADMIN_HOST, Session, create_topic};
 use crate::counters::Path;

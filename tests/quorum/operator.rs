@@ -8,8 +8,8 @@ use corelog_core::metadata::Command;
 use corelog_core::metadata::command::{AlterConfigs, Alteration, Configured, Mode};
 use corelog_core::metadata::record::DirectoryId;
 use corelog_core::quorum::request::{Request, VoterChange};
-use corelog_core::quorum::settings::DRAINED_NODES;
 use corelog_core::quorum::voters::{Voter, VoterId};
+use corelog_core::settings::controller::DRAINED_NODES;
 
 use crate::client::{ADMIN_HOST, Session};
 use crate::machine::{Machine, node_id};

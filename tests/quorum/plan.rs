@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use corelog_core::quorum::settings::ControllerSettings;
+use corelog_core::settings::controller::ControllerSettings;
 use corelog_tests::sim::rng::Rng;
 
 use crate::nemesis::Fault;

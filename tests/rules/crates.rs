@@ -39,12 +39,24 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ),
     (
         "server/client",
-        &["corelog-config", "corelog-core", "corelog-security", "corelog-wire"],
+        &[
+            "corelog-base",
+            "corelog-config",
+            "corelog-coordinator",
+            "corelog-security",
+            "corelog-wire",
+        ],
         &["glommio", "io-uring"],
     ),
     (
         "server/config",
-        &["corelog-core", "corelog-host", "corelog-security"],
+        &[
+            "corelog-base",
+            "corelog-coordinator",
+            "corelog-host",
+            "corelog-metadata",
+            "corelog-security",
+        ],
         &["glommio", "io-uring", "tokio"],
     ),
     (
@@ -92,7 +104,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ),
     (
         "server/services/listener",
-        &["corelog-client", "corelog-core", "corelog-security"],
+        &["corelog-client", "corelog-metadata", "corelog-security"],
         &["glommio", "io-uring"],
     ),
     ("server/services/schema", &[], &["axum", "glommio", "rustix", "tokio"]),
@@ -100,9 +112,10 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     (
         "server/services/registry",
         &[
+            "corelog-base",
             "corelog-client",
-            "corelog-core",
             "corelog-http-listener",
+            "corelog-metadata",
             "corelog-schema",
             "corelog-wire",
         ],
@@ -112,8 +125,9 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
         "server/services/rest",
         &[
             "corelog-client",
-            "corelog-core",
+            "corelog-coordinator",
             "corelog-http-listener",
+            "corelog-metadata",
             "corelog-registry",
             "corelog-schema",
             "corelog-wire",
@@ -122,17 +136,34 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     ),
     (
         "server/services/console",
-        &["corelog-client", "corelog-core", "corelog-http-listener", "corelog-security"],
+        &["corelog-client", "corelog-http-listener", "corelog-metadata", "corelog-security"],
         &["glommio", "io-uring"],
     ),
     (
         "server/mirror",
-        &["corelog-client", "corelog-config", "corelog-core", "corelog-security", "corelog-wire"],
+        &[
+            "corelog-base",
+            "corelog-client",
+            "corelog-config",
+            "corelog-coordinator",
+            "corelog-metadata",
+            "corelog-security",
+            "corelog-wire",
+        ],
         &["glommio", "io-uring"],
     ),
     (
         "server/restore",
-        &["corelog-client", "corelog-config", "corelog-core", "corelog-mirror", "corelog-wire"],
+        &[
+            "corelog-base",
+            "corelog-client",
+            "corelog-config",
+            "corelog-coordinator",
+            "corelog-metadata",
+            "corelog-mirror",
+            "corelog-remote",
+            "corelog-wire",
+        ],
         &["glommio", "io-uring"],
     ),
     (
@@ -184,10 +215,11 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     (
         "bench",
         &[
+            "corelog-base",
             "corelog-client",
-            "corelog-core",
             "corelog-measure",
             "corelog-mem",
+            "corelog-metadata",
             "corelog-security",
             "corelog-wire",
         ],

@@ -8,6 +8,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "engine/base/src/",
         &[
+            "finding",
             "sorted",
             "producer",
             "record",
@@ -20,7 +21,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "id",
         ],
     ),
-    ("engine/metadata/src/", &["balance", "placement", "mirror", "metadata", "acl"]),
+    ("engine/metadata/src/", &["settings", "balance", "placement", "mirror", "metadata", "acl"]),
     ("engine/coordinator/src/", &["transaction", "group", "share"]),
     (
         "engine/core/src/",
@@ -52,6 +53,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "transaction",
             "group",
             "log",
+            "settings",
             "placement",
             "metadata",
             "acl",

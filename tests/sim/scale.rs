@@ -21,9 +21,9 @@ use corelog_core::quorum::QuorumController;
 use corelog_core::quorum::foundation::{Foundation, QuorumSnapshot};
 use corelog_core::quorum::io::{ConnectionId, Effect, Event};
 use corelog_core::quorum::request::{BrokerRegistration, Leader, Request};
-use corelog_core::quorum::settings::ControllerSettings;
 use corelog_core::quorum::voters::{Voter, VoterId, VoterSet};
 use corelog_core::record::BatchHeader;
+use corelog_core::settings::controller::ControllerSettings;
 use rustix::time::{ClockId, clock_gettime};
 
 use crate::sim::rng::Rng;

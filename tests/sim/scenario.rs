@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use corelog_core::group::GroupSettings;
 use corelog_core::group::settings::{ConsumerSettings, ConsumerTimes};
-use corelog_core::io::setup::{CleanerLimits, MetadataLimits, ShardLimits};
-use corelog_core::journal::commit::largest_batch;
-use corelog_core::limits::{DirectLimits, ManifestLimits, RouteLimits};
+use corelog_core::io::setup::{CleanerLimits, ShardLimits};
+use corelog_core::limits::{DirectLimits, ManifestLimits, RouteLimits, largest_batch};
 use corelog_core::log::{Caching, LogConfig, Retention};
+use corelog_core::settings::log::MetadataLimits;
 use corelog_core::transaction::TransactionSettings;
 
 use crate::sim::rng::Rng;

@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::thread::{self, JoinHandle};
 
-use corelog_core::record::batch::{BatchHeader, crc_matches};
+use corelog_base::record::batch::{BatchHeader, crc_matches};
 use corelog_measure::schedule::Schedule;
 use corelog_wire::header::encode_response;
 use corelog_wire::messages::produce::{PartitionProduceResponse, TopicProduceResponse};

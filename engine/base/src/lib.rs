@@ -3,6 +3,7 @@
 #[doc(hidden)]
 pub mod big_endian;
 pub mod file;
+pub mod finding;
 pub mod id;
 pub mod invariant;
 pub mod limits;

@@ -147,3 +147,33 @@ impl Default for DirectLimits {
         DirectLimits { least: 64 << 10, room: 16 << 20, choice: None }
     }
 }
+
+/// Bytes between two points of an index, unless a batch is larger.
+pub const POINT_SPACING: u64 = 64 << 10;
+
+/// Bytes of a log that are read at a time to compact it, at least.
+pub const LEAST_PIECE_BYTES: u32 = 4 << 10;
+
+/// The most bytes of a buffer that a dynamic config sizes, with so much memory a core: that is the
+/// operator's to give. `None` for other configs.
+#[must_use]
+pub fn largest_buffer(name: &str, memory: u64) -> Option<u64> {
+    match name {
+        "log.cleaner.dedupe.buffer.size" => Some(memory),
+        "log.cleaner.io.buffer.size" => Some(memory / 64),
+        _ => None,
+    }
+}
+
+/// The most bytes a single entry may carry in a journal file of `file_bytes`.
+#[must_use]
+pub const fn largest_entry(file_bytes: u64) -> u64 {
+    file_bytes / 4
+}
+
+/// Bytes of the largest batch that a journal with files of this size takes. Its entry has heads
+/// too, and the block that it begins in, again.
+#[must_use]
+pub const fn largest_batch(file_bytes: u64) -> u64 {
+    largest_entry(file_bytes).saturating_sub(2 * BLOCK as u64)
+}

@@ -7,7 +7,6 @@ pub mod cleaner;
 mod controller;
 mod coordinate;
 mod delivery;
-pub mod finding;
 mod home;
 pub mod io;
 pub mod journal;
@@ -32,7 +31,7 @@ mod storage;
 mod tiering;
 
 use corelog_base::{big_endian, invariant, little_endian};
-pub use corelog_base::{file, id, limits, position, producer, record};
+pub use corelog_base::{file, finding, id, limits, position, producer, record};
 pub use corelog_coordinator::{group, share, transaction};
-pub use corelog_metadata::{acl, balance, metadata, mirror, placement, tiered};
+pub use corelog_metadata::{acl, balance, metadata, mirror, placement, settings, tiered};
 pub use corelog_remote as remote;

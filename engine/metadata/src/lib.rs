@@ -1,10 +1,11 @@
-//! ACLs, metadata records and their image, placement and balance. No I/O, no clock.
+//! ACLs, metadata records and their image, placement, balance and settings. No I/O, no clock.
 
 pub mod acl;
 pub mod balance;
 pub mod metadata;
 pub mod mirror;
 pub mod placement;
+pub mod settings;
 
-use corelog_base::{big_endian, file, id, record, sorted};
+use corelog_base::{big_endian, file, id, limits, record, sorted};
 pub use metadata::image::tiered;

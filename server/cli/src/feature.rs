@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use clap::{Args, Subcommand};
-use corelog_core::quorum::settings::CORELOG_VERSION;
+use corelog_core::settings::controller::CORELOG_VERSION;
 use corelog_wire::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
 use serde::Serialize;
 

@@ -1,8 +1,8 @@
 //! What a reader asks for, and what a fetch response means.
 
 use bytes::Bytes;
-use corelog_core::record::batch::crc_matches;
-use corelog_core::record::{BatchHeader, Records};
+use corelog_base::record::batch::crc_matches;
+use corelog_base::record::{BatchHeader, Records};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::fetch::{FetchPartition, FetchTopic, PartitionData};
 

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use clap::ValueEnum;
-use corelog_core::record::{BatchHeader, Marker, TransactionEnd};
+use corelog_base::record::{BatchHeader, Marker, TransactionEnd};
 use corelog_wire::messages::fetch::AbortedTransaction;
 
 /// A consumer's `isolation.level`. The discriminants are those of the protocol.

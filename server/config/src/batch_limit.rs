@@ -2,8 +2,7 @@
 
 use std::fmt;
 
-use corelog_core::journal::commit::largest_batch;
-use corelog_core::limits::DirectLimits;
+use corelog_base::limits::{DirectLimits, largest_batch};
 
 use super::memory::{Journal, Memory};
 

@@ -5,12 +5,12 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use corelog_core::group::GroupSettings;
-use corelog_core::io::cluster::ClusterSettings;
-use corelog_core::io::dynamic::LEAST_PIECE_BYTES;
-use corelog_core::io::setup::MetadataLimits;
-use corelog_core::metadata::record::BrokerId;
-use corelog_core::transaction::TransactionSettings;
+use corelog_base::limits::LEAST_PIECE_BYTES;
+use corelog_coordinator::group::GroupSettings;
+use corelog_coordinator::transaction::TransactionSettings;
+use corelog_metadata::metadata::record::BrokerId;
+use corelog_metadata::settings::cluster::ClusterSettings;
+use corelog_metadata::settings::log::MetadataLimits;
 
 use super::batch_limit::BatchLimit;
 use super::cluster;

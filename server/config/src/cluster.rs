@@ -1,8 +1,8 @@
 //! Checks and parses the settings of a node in a cluster.
 
-use corelog_core::io::cluster::{ClusterSettings, ReplicationSettings};
-use corelog_core::metadata::image::Address;
-use corelog_core::metadata::record::BrokerId;
+use corelog_metadata::metadata::image::Address;
+use corelog_metadata::metadata::record::BrokerId;
+use corelog_metadata::settings::cluster::{ClusterSettings, ReplicationSettings};
 
 use super::listener::{self, ListenerSpec};
 use super::origin::Origin;

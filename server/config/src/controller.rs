@@ -1,7 +1,7 @@
 //! Checks and parses the settings of a node with the controller role.
 
-use corelog_core::metadata::image::Address;
-use corelog_core::quorum::settings::ControllerSettings;
+use corelog_metadata::metadata::image::Address;
+use corelog_metadata::settings::controller::ControllerSettings;
 
 use super::cluster::{self, ClusterFault};
 use super::listener::{self, Listener, ListenerSpec};

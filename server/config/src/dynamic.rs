@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use corelog_core::io::dynamic::largest_buffer;
+use corelog_base::limits::largest_buffer;
 use corelog_security::properties::SettingError;
 
 use super::broker::Config;

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 use std::path::{self, PathBuf};
 
-use corelog_core::id::TopicId;
-use corelog_core::metadata::image::{Address, CoreSet};
-use corelog_core::mirror::Seal;
-use corelog_core::share::settings::OffsetReset;
+use corelog_base::id::TopicId;
+use corelog_coordinator::share::settings::OffsetReset;
+use corelog_metadata::metadata::image::{Address, CoreSet};
+use corelog_metadata::mirror::Seal;
 
 use super::listener::ListenerSpec;
 use super::setting::Form;

@@ -4,8 +4,10 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use corelog_core::group::GroupSettings;
-use corelog_core::group::settings::{ASSIGNMENT_INTERVAL_CONFIG, HEARTBEAT_CONFIG, SESSION_CONFIG};
+use corelog_coordinator::group::GroupSettings;
+use corelog_coordinator::group::settings::{
+    ASSIGNMENT_INTERVAL_CONFIG, HEARTBEAT_CONFIG, SESSION_CONFIG,
+};
 
 use super::broker::Config;
 use super::table;

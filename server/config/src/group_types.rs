@@ -1,12 +1,12 @@
 //! Parses the settings of consumer, share and streams groups into the engine's types.
 
-use corelog_core::group::assignor::Assignor;
-use corelog_core::group::settings::{
+use corelog_coordinator::group::assignor::Assignor;
+use corelog_coordinator::group::settings::{
     ConsumerSettings, ConsumerTimes, Migration, StreamsSettings, TimeBounds,
 };
-use corelog_core::metadata::group_config::Bounded;
-use corelog_core::metadata::record::BrokerId;
-use corelog_core::share::settings::{ShareSettings, StateSettings, TopicDefaults};
+use corelog_coordinator::share::settings::{ShareSettings, StateSettings, TopicDefaults};
+use corelog_metadata::metadata::group_config::Bounded;
+use corelog_metadata::metadata::record::BrokerId;
 
 use super::settings::Settings;
 

@@ -2,7 +2,7 @@
 
 use std::net::{TcpListener, ToSocketAddrs};
 
-use corelog_core::metadata::image::Address;
+use corelog_metadata::metadata::image::Address;
 use corelog_security::endpoint::{
     ClientSecurity, EndpointSettings, ListenerSecurity, NodeSecurity,
 };

@@ -1,6 +1,6 @@
 //! Listeners and the addresses that they advertise.
 
-use corelog_core::metadata::image::Address;
+use corelog_metadata::metadata::image::Address;
 use corelog_security::protocol::SecurityProtocol;
 
 use super::notice::Notice;

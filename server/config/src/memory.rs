@@ -1,7 +1,6 @@
 //! How the memory of a core is divided, and the journal that holds back what is in it.
 
-use corelog_core::journal::commit::largest_batch;
-use corelog_core::limits::DirectLimits;
+use corelog_base::limits::{DirectLimits, largest_batch};
 
 use super::origin::{Origin, Source};
 use super::settings::Settings;

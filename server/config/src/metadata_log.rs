@@ -1,7 +1,7 @@
 //! Parses the settings of the broker's metadata log.
 
-use corelog_core::io::setup::MetadataLimits;
-use corelog_core::log::Retention;
+use corelog_metadata::settings::log::MetadataLimits;
+use corelog_metadata::settings::log::Retention;
 
 use super::settings::Settings;
 

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 
-use corelog_core::metadata::name::is_internal;
-use corelog_core::mirror::{ADOPTED, NAME, SEALED, SEALED_ENDS, SOURCE};
+use corelog_metadata::metadata::name::is_internal;
+use corelog_metadata::mirror::{ADOPTED, NAME, SEALED, SEALED_ENDS, SOURCE};
 use corelog_security::secret::Secret;
 use serde::{Deserialize, Serialize};
 

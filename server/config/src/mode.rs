@@ -6,8 +6,8 @@ use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs, UdpSocket};
 use std::path::{Path, PathBuf};
 
-use corelog_core::metadata::image::Address;
-use corelog_core::metadata::replica_defaults;
+use corelog_metadata::metadata::image::Address;
+use corelog_metadata::metadata::replica_defaults;
 
 use super::bitnami;
 use super::cluster;

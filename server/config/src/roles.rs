@@ -1,6 +1,6 @@
 //! The roles that the settings give a node.
 
-use corelog_core::quorum::settings::DRAINED_NODES;
+use corelog_metadata::settings::controller::DRAINED_NODES;
 
 use super::rows::cluster_settings::CONTROLLER;
 use super::settings::Settings;

@@ -5,7 +5,7 @@ pub(crate) mod services;
 
 use std::sync::Arc;
 
-use corelog_core::acl::Policy;
+use corelog_metadata::acl::Policy;
 use corelog_security::endpoint::EndpointSettings;
 use corelog_security::nodes::NodePrincipals;
 use corelog_security::properties::{Properties, SettingError};

@@ -1,6 +1,6 @@
 //! The HTTP services of a node: which there are, where they listen, and their common settings.
 
-use corelog_core::metadata::image::Address;
+use corelog_metadata::metadata::image::Address;
 use corelog_security::secret::Secret;
 
 use crate::origin::Origin;

@@ -5,7 +5,8 @@
 
 use std::collections::BTreeMap;
 
-pub use corelog_core::log::{Caching, Tiering};
+pub use corelog_metadata::settings::caching::Caching;
+pub use corelog_metadata::settings::log::Tiering;
 
 use super::broker::Config;
 use super::table;

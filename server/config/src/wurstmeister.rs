@@ -1,7 +1,7 @@
 //! The variables of the wurstmeister/kafka image that do not spell a setting of Kafka 4.
 
-use corelog_core::metadata::image::Address;
-use corelog_core::metadata::name;
+use corelog_metadata::metadata::image::Address;
+use corelog_metadata::metadata::name;
 use corelog_security::protocol::SecurityProtocol;
 
 use super::entry::Entry;

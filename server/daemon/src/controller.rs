@@ -17,7 +17,7 @@ use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::metadata::tiering::TieringCommand;
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::{ControllerStatus, Request, Response};
-use corelog_core::quorum::settings::ControllerSettings;
+use corelog_core::settings::controller::ControllerSettings;
 use corelog_core::tiered;
 use corelog_drive::{Formatted, Settings, Stop};
 use corelog_kafka::ImageCredentials;

@@ -7,8 +7,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use corelog_client::ClientSecurity;
-use corelog_core::io::cluster::ClusterSettings;
 use corelog_core::metadata::image::Address;
+use corelog_core::settings::cluster::ClusterSettings;
 use corelog_drive::{Settings, Stop};
 
 use crate::ownership::{AS_SINGLE_NODE, check_roles};

@@ -10,7 +10,6 @@ use std::sync::Arc;
 
 use corelog_config::origin::Origin;
 use corelog_core::id::TopicId;
-use corelog_core::io::cluster::ClusterSettings;
 use corelog_core::io::dynamic::{LEAST_BACKOFF_MS, rate_limit};
 use corelog_core::io::setup::{CleanerLimits, ShardLimits};
 use corelog_core::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits, RouteLimits};
@@ -20,6 +19,7 @@ use corelog_core::metadata::image::{
     STREAMS_VERSIONS, TRANSACTION_VERSION, TRANSACTION_VERSIONS,
 };
 use corelog_core::metadata::registration::{Endpoint, Registration};
+use corelog_core::settings::cluster::ClusterSettings;
 use corelog_drive::{Backend, DirectIo, LoginLimits, Roles, Settings};
 use corelog_host::Host;
 use corelog_security::protocol::SecurityProtocol;

@@ -6,11 +6,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use corelog_client::{ClientError, ClientSecurity, Connection, Options};
-use corelog_core::io::cluster::CORELOG_VERSION;
 use corelog_core::metadata::image::{Address, Features};
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::request::ControllerStatus;
 use corelog_core::quorum::voters::Voter;
+use corelog_core::settings::cluster::CORELOG_VERSION;
 use tokio::sync::{Mutex, oneshot};
 
 const TIMEOUT: Duration = Duration::from_secs(3);

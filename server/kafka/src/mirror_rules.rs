@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use corelog_config::mirror::{self, MAX_MIRRORS, Mirror, State};
-use corelog_core::io::cluster::knows_mirrors;
 use corelog_core::metadata::command::{Alteration, Configured};
 use corelog_core::metadata::image::Features;
 use corelog_core::metadata::name::is_internal;
@@ -13,6 +12,7 @@ use corelog_core::metadata::{Image, Topic};
 use corelog_core::mirror::{
     ADOPTED, GROUP, NAME, SEALED, SEALED_ENDS, is_reserved_group, mirror_of,
 };
+use corelog_core::settings::cluster::knows_mirrors;
 use corelog_core::tiered::is_restoring;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::create_topics::CreatableTopic;
@@ -304,7 +304,7 @@ pub(crate) fn remove_selected(
 
 #[cfg(test)]
 mod tests {
-    use corelog_core::io::cluster::{CORELOG_VERSION, MIRROR_LEVEL};
+    use corelog_core::settings::cluster::{CORELOG_VERSION, MIRROR_LEVEL};
 
     use super::*;
 

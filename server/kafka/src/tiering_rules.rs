@@ -2,9 +2,11 @@
 
 use corelog_config::broker::Config;
 use corelog_config::topic::Tiering;
-use corelog_core::io::cluster::{CONTROLLERS_LACK_TIERING, check_tiering, has_corelog_controllers};
 use corelog_core::metadata::Image;
 use corelog_core::metadata::name::is_internal;
+use corelog_core::settings::cluster::{
+    CONTROLLERS_LACK_TIERING, check_tiering, has_corelog_controllers,
+};
 use corelog_core::tiered::{self, DELETE_ON_DISABLE, ENABLE};
 use corelog_wire::error_code::ErrorCode;
 

@@ -7,7 +7,7 @@ use corelog_client::escape::Escaped;
 use corelog_client::nonblocking::{BoxFuture, Broker, Connection, Connector, Error, Identity};
 use corelog_client::{ClientError, Options};
 use corelog_config::mirror::Mirror;
-use corelog_core::metadata::record::HIDDEN;
+use corelog_metadata::metadata::record::HIDDEN;
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::metadata::MetadataRequest;

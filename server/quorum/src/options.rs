@@ -5,7 +5,7 @@ use std::sync::Arc;
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::quorum::foundation::Foundation;
-use corelog_core::quorum::settings::ControllerSettings;
+use corelog_core::settings::controller::ControllerSettings;
 
 /// The settings of one controller node.
 #[derive(Clone, Debug)]

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use corelog_base::id::Timestamp;
 use corelog_client::nonblocking::{BoxFuture, Connector};
-use corelog_core::acl::Policy;
-use corelog_core::id::Timestamp;
-use corelog_core::metadata::Image;
-use corelog_core::metadata::tiering::TieringCommand;
-use corelog_core::remote::store::{Operation, StoreResult};
+use corelog_metadata::acl::Policy;
+use corelog_metadata::metadata::Image;
+use corelog_metadata::metadata::tiering::TieringCommand;
+use corelog_remote::store::{Operation, StoreResult};
 
 /// A running broker. Its connections have the client id of a mirror's copier.
 pub trait Host: Connector {

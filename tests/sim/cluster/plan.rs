@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use corelog_core::io::cluster::{ClusterSettings, ReplicationSettings};
 use corelog_core::log::LogConfig;
 use corelog_core::metadata::name::{SHARE_GROUP_STATE, TRANSACTION_STATE};
 use corelog_core::metadata::record::BrokerId;
-use corelog_core::quorum::settings::ControllerSettings;
+use corelog_core::settings::cluster::{ClusterSettings, ReplicationSettings};
+use corelog_core::settings::controller::ControllerSettings;
 use corelog_core::share::settings::DEAD_LETTER_TOPIC_CONFIG;
 
 use super::controller::Partition;

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use corelog_core::id::{Offset, TopicId};
-use corelog_core::io::cluster::ClusterSettings;
 use corelog_core::log::Log;
 use corelog_core::metadata::record::BrokerId;
-use corelog_core::quorum::settings::ControllerSettings;
+use corelog_core::settings::cluster::ClusterSettings;
+use corelog_core::settings::controller::ControllerSettings;
 
 use super::audit::Ledger;
 use super::broker::{Ending, Freeze};

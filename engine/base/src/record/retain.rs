@@ -112,6 +112,13 @@ fn put_moved(mut record: &[u8], by: i64, out: &mut Vec<u8>) -> Result<(), ParseE
     Ok(())
 }
 
+/// Whether a batch ends a range of skipped damage. Compaction keeps such a batch, by which
+/// coordinators and the schema registry tell lost records from superseded ones.
+#[must_use]
+pub fn is_placeholder(header: &BatchHeader) -> bool {
+    header.count() == 0 && header.producer().is_none() && header.max_timestamp == Timestamp::NONE
+}
+
 #[cfg(test)]
 mod tests {
     use super::super::batch::{TimestampType, crc_matches, stamp_timestamps};

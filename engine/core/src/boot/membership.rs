@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use crate::boot::Recovered;
 use crate::id::TopicPartition;
-use crate::io::cluster::has_corelog_controllers;
 use crate::io::lifecycle::MembershipSetup;
 use crate::io::message::METADATA_SHARD;
 use crate::metadata::record::DirectoryId;
 use crate::metadata::registration::{Registration, RunState, StoredRegistration};
+use crate::settings::cluster::has_corelog_controllers;
 
 /// The facts about the start of a cluster's broker that recovery does not know.
 #[derive(Clone, Debug, Default)]
@@ -126,12 +126,12 @@ mod tests {
     use super::*;
     use crate::boot::BootReport;
     use crate::id::{BrokerEpoch, TopicId, TopicPartition};
-    use crate::io::cluster::CORELOG_VERSION;
     use crate::io::setup::ShardSetup;
     use crate::lifecycle::tests::controller::Controller;
     use crate::log::Caching;
     use crate::metadata::record::{Broker, BrokerId, ConfigRecord, ConfigResource};
     use crate::metadata::{Delta, Record, first_state};
+    use crate::settings::cluster::CORELOG_VERSION;
 
     /// A directory that the previous run had besides the first.
     const SECOND: DirectoryId = DirectoryId([4; 16]);

@@ -7,7 +7,7 @@ use std::iter::once;
 use crate::boot::Recovered;
 use crate::id::{LeaderEpoch, TopicPartition};
 use crate::io::message::METADATA_SHARD;
-use crate::journal::commit::largest_batch;
+use crate::limits::largest_batch;
 use crate::metadata::command::RECORD_BYTES;
 use crate::metadata::registration::{RegisterBroker, Registration};
 use crate::metadata::tiering::{LeaderHold, TieringCommand};

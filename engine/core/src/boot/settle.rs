@@ -18,7 +18,7 @@ use crate::id::{DirectoryIndex, LeaderEpoch, ShardId, Timestamp, TopicPartition}
 use crate::io::dynamic::DynamicConfigs;
 use crate::io::event::{Adopted, Health};
 use crate::io::message::METADATA_SHARD;
-use crate::io::setup::{MetadataLimits, ShardLimits, ShardSetup, SnapshotFiles, quorum_epoch};
+use crate::io::setup::{ShardLimits, ShardSetup, SnapshotFiles, quorum_epoch};
 use crate::journal::commit::Seq;
 use crate::journal::rescue;
 use crate::journal::ring::FileSlot;
@@ -29,6 +29,7 @@ use crate::manifest::record::{Header, Record};
 use crate::metadata::{Controller, Image};
 use crate::placement::Placement;
 use crate::position::LogVersion;
+use crate::settings::log::MetadataLimits;
 use crate::tiered::grace::Grace;
 
 #[derive(Debug)]

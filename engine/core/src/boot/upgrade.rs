@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::boot::Recovered;
 use crate::io::dynamic::DynamicConfigs;
 use crate::io::message::METADATA_SHARD;
-use crate::journal::commit::largest_batch;
+use crate::limits::largest_batch;
 use crate::metadata::command::{AlterConfigs, Alteration, Configured, Mode};
 use crate::metadata::{Command, Topic};
 

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use crate::channel::answer;
 use crate::channel::link::{Link, mismatch};
 use crate::id::TopicPartition;
-use crate::io::cluster::ClusterSettings;
 use crate::io::context::Context;
 use crate::io::message::OwnerCall;
 use crate::io::peer::{Channel, PeerError, PeerFailure, PeerRequest, PeerResponse};
@@ -14,6 +13,7 @@ use crate::metadata::Outcome;
 use crate::metadata::image::Address;
 use crate::metadata::record::DirectoryId;
 use crate::observer::Observer;
+use crate::settings::cluster::ClusterSettings;
 
 /// Partitions of one request. Kafka's brokers send at most 2,250.
 const PARTITIONS: usize = 1_000;

@@ -10,13 +10,13 @@ use std::sync::Arc;
 
 use crate::channel::link::{Link, is_lost, mismatch};
 use crate::id::{Instant, Offset};
-use crate::io::cluster::ClusterSettings;
 use crate::io::context::Context;
 use crate::io::message::{Answer, Message, OwnerCall};
 use crate::io::notice::observer::ObserverNotice;
 use crate::io::peer::{Channel, Envelope, MetadataFetched, PeerFailure, PeerRequest, PeerResponse};
 use crate::observer::Observer;
 use crate::queue::Queue;
+use crate::settings::cluster::ClusterSettings;
 
 /// Requests that may wait. Their bytes count towards the memory of their connections.
 const MOST_WAITING: usize = 1_000;

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use crate::channel::link::{Link, mismatch};
 use crate::id::{ShardId, TopicPartition};
-use crate::io::cluster::ClusterSettings;
 use crate::io::context::Context;
 use crate::io::message::Message;
 use crate::io::peer::{Channel, IsrChange, PeerError, PeerFailure, PeerRequest, PeerResponse};
 use crate::metadata::image::Address;
 use crate::observer::Observer;
 use crate::queue::Queue;
+use crate::settings::cluster::ClusterSettings;
 
 /// Partitions of one request.
 const PARTITIONS: usize = 1_000;

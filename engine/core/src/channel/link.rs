@@ -4,13 +4,13 @@
 use std::sync::Arc;
 
 use crate::id::{EffectId, Instant};
-use crate::io::cluster::ClusterSettings;
 use crate::io::context::Context;
 use crate::io::notice::observer::ObserverNotice;
 use crate::io::peer::{Channel, PeerError, PeerFailure, PeerRequest};
 use crate::metadata::image::Address;
 use crate::observer::Observer;
 use crate::observer::retry::Retry;
+use crate::settings::cluster::ClusterSettings;
 
 /// The request in flight, and the failures before it.
 #[derive(Debug)]

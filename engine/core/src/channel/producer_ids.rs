@@ -9,7 +9,6 @@ use std::sync::Arc;
 use crate::channel::link::{Link, mismatch};
 use crate::channel::{TRY_AGAIN, answer};
 use crate::id::{Instant, ProducerId};
-use crate::io::cluster::ClusterSettings;
 use crate::io::context::Context;
 use crate::io::message::OwnerCall;
 use crate::io::peer::{Channel, PeerFailure, PeerRequest, PeerResponse};
@@ -18,6 +17,7 @@ use crate::metadata::command::ProducerIdBlock;
 use crate::metadata::image::Address;
 use crate::observer::Observer;
 use crate::queue::Queue;
+use crate::settings::cluster::ClusterSettings;
 use crate::tiered;
 
 /// Ids of one share. Kafka's blocks have 1,000.

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use crate::channel::link::{Link, mismatch};
 use crate::channel::{TRY_AGAIN, answer};
 use crate::id::Instant;
-use crate::io::cluster::ClusterSettings;
 use crate::io::context::Context;
 use crate::io::message::OwnerCall;
 use crate::io::peer::{Channel, PeerFailure, PeerRequest, PeerResponse};
@@ -15,6 +14,7 @@ use crate::metadata::image::Address;
 use crate::metadata::tiering::TieringCommand;
 use crate::observer::Observer;
 use crate::queue::Queue;
+use crate::settings::cluster::ClusterSettings;
 
 /// Milliseconds that a command waits for a controller before it gets a retriable error.
 const WAIT_MS: u64 = 10_000;

@@ -12,7 +12,7 @@ use crate::file::PADDING;
 use crate::id::{Offset, ProducerId, Timestamp};
 use crate::log::Points;
 use crate::record::BatchHeader;
-use crate::record::retain::{Retained, put_empty, retain};
+use crate::record::retain::{Retained, is_placeholder, put_empty, retain};
 
 /// The last record of each producer.
 pub type LastOffsets = BTreeMap<ProducerId, Offset>;
@@ -164,13 +164,6 @@ impl Filter {
         let blocks = (whole > 0).then(|| SlabSlice::padded(&bytes, PADDING));
         Ok(Filtered { file, blocks, taken })
     }
-}
-
-/// Whether a batch ends a range of skipped damage. Compaction keeps such a batch, by which
-/// coordinators and the schema registry tell lost records from superseded ones.
-#[must_use]
-pub fn is_placeholder(header: &BatchHeader) -> bool {
-    header.count() == 0 && header.producer().is_none() && header.max_timestamp == Timestamp::NONE
 }
 
 /// Appends the part of a batch from `start` on: at least its header, so that the log has no gap.

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-pub use filter::{CleanedFile, Filter, Filtered, LastOffsets, Rules, is_placeholder};
+pub use filter::{CleanedFile, Filter, Filtered, LastOffsets, Rules};
 pub use gather::{Gather, Gathered};
 pub use offset_map::OffsetMap;
 pub use transactions::{AbortedTransactions, Left};

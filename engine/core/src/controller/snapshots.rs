@@ -12,11 +12,12 @@ use crate::io::context::Context;
 use crate::io::effect::{FileAction, Notice, SnapshotFault};
 use crate::io::event::{Failure, Outcome};
 use crate::io::job::{Job, RunJob};
-use crate::io::setup::{MetadataLimits, ShardSetup};
+use crate::io::setup::ShardSetup;
 use crate::log::Log;
 use crate::metadata::Image;
 use crate::metadata::snapshot::Snapshot;
 use crate::partition::Partitions;
+use crate::settings::log::MetadataLimits;
 use crate::storage::LogSlot;
 
 /// Milliseconds after which a snapshot that could not be written is tried again.

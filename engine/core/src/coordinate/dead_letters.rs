@@ -12,7 +12,6 @@ use crate::coordinate::delayed_letters::DelayedLetters;
 use crate::coordinate::outbox::{Item, Outbox, Results};
 use crate::finding::Findings;
 use crate::id::{CallId, EffectId, Instant, Offset, PartitionIndex, TopicPartition};
-use crate::io::cluster::ClusterSettings;
 use crate::io::context::Context;
 use crate::io::dead_letters::{
     BuildLetters, DeadLetterFault, DeadLetterNotice, LetterBatch, RemoteAppend,
@@ -26,6 +25,7 @@ use crate::io::request::{Append, AppendError, MirrorRefusal};
 use crate::io::share::DeadLetters;
 use crate::metadata::record::BrokerId;
 use crate::metadata::{Image, Topic, name};
+use crate::settings::cluster::ClusterSettings;
 use crate::share::ShareKey;
 use crate::share::settings::{DEAD_LETTER_TOPIC_CONFIG, DeadLetterConfig, ShareSettings};
 

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use crate::id::{EffectId, Ticket};
-use crate::io::cluster::ClusterSettings;
 use crate::io::context::Context;
 use crate::io::peer::{Channel, OffsetQuestion, PeerFailure, PeerRequest, PeerResponse};
 use crate::io::request::Reply;
 use crate::metadata::record::BrokerId;
+use crate::settings::cluster::ClusterSettings;
 
 /// The requests of a shard's connections for high watermarks on other brokers.
 #[derive(Debug)]

@@ -8,13 +8,13 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::id::{EffectId, Instant};
-use crate::io::cluster::ClusterSettings;
 use crate::io::context::Context;
 use crate::io::effect::Notice;
 use crate::io::notice::ClusterNotice;
 use crate::io::notice::coordinator::{CoordinatorNotice, PeerTask};
 use crate::io::peer::{Channel, PeerError, PeerFailure, PeerRequest, PeerResponse};
 use crate::metadata::record::BrokerId;
+use crate::settings::cluster::ClusterSettings;
 
 /// Partitions after which a request takes no further item.
 const PARTITIONS: usize = if cfg!(test) { 4 } else { 1_000 };

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use crate::coordinate::outbox::{Item, Outbox, Results};
 use crate::group::name::partition_of;
 use crate::id::{CallId, EffectId, Instant};
-use crate::io::cluster::ClusterSettings;
 use crate::io::context::Context;
 use crate::io::message::{Answer, Message};
 use crate::io::notice::coordinator::PeerTask;
@@ -16,6 +15,7 @@ use crate::io::peer::{Channel, PeerFailure, PeerRequest, PeerResponse};
 use crate::io::share_state::{StateCall, StateResult, coordinator_of};
 use crate::map::Map;
 use crate::metadata::record::BrokerId;
+use crate::settings::cluster::ClusterSettings;
 use crate::share::ShareKey;
 use crate::share::state::{Request, StateError};
 

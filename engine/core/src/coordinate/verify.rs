@@ -12,7 +12,6 @@ use crate::coordinate::outbox::{Outbox, Results};
 use crate::coordinate::question::{self, Question};
 use crate::coordinate::write::{Write, Writers};
 use crate::id::{CallId, EffectId, Instant, ProducerId, TopicPartition};
-use crate::io::cluster::ClusterSettings;
 use crate::io::context::Context;
 use crate::io::effect::Notice;
 use crate::io::message::{Answer, Message};
@@ -24,6 +23,7 @@ use crate::metadata::Image;
 use crate::metadata::record::BrokerId;
 use crate::partition::Partitions;
 use crate::producer::{Guard, Verification};
+use crate::settings::cluster::ClusterSettings;
 
 /// Bytes of the writes that may wait on a shard, unless it is one write.
 const BYTES: usize = if cfg!(test) { 16 << 10 } else { 256 << 20 };

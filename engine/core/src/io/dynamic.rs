@@ -4,6 +4,7 @@
 use std::str::FromStr;
 
 use crate::io::setup::ShardLimits;
+use crate::limits::{LEAST_PIECE_BYTES, largest_buffer};
 use crate::log::LogConfig;
 use crate::metadata::Image;
 use crate::metadata::image::Configs;
@@ -11,9 +12,6 @@ use crate::metadata::record::BrokerId;
 
 /// Milliseconds that are waited at least before the next look for a log to compact.
 pub const LEAST_BACKOFF_MS: u64 = 100;
-
-/// Bytes of a log that are read at a time to compact it, at least.
-pub const LEAST_PIECE_BYTES: u32 = 4 << 10;
 
 /// The configs of a topic that its logs know, each with the broker's that is its default.
 const SYNONYMS: [(&str, &str); 20] = [
@@ -122,17 +120,6 @@ impl DynamicConfigs {
 
     fn get<T: FromStr>(&self, name: &str) -> Option<T> {
         self.own.get(name).or_else(|| self.cluster.get(name))?.trim().parse().ok()
-    }
-}
-
-/// The most bytes of a buffer that a dynamic config sizes, with so much memory a core: that is the
-/// operator's to give. `None` for other configs.
-#[must_use]
-pub fn largest_buffer(name: &str, memory: u64) -> Option<u64> {
-    match name {
-        "log.cleaner.dedupe.buffer.size" => Some(memory),
-        "log.cleaner.io.buffer.size" => Some(memory / 64),
-        _ => None,
     }
 }
 

@@ -3,7 +3,6 @@
 
 mod acks;
 mod append_error;
-pub mod cluster;
 pub(crate) mod context;
 pub mod dead_letters;
 pub mod disk;

@@ -6,17 +6,18 @@ use std::sync::Arc;
 use crate::file::{RescueFile, SnapshotId};
 use crate::group::GroupSettings;
 use crate::id::{DirectoryIndex, LeaderEpoch, Offset, ShardId, TopicPartition};
-use crate::io::cluster::ClusterSettings;
 use crate::io::event::Adopted;
 use crate::io::lifecycle::MembershipSetup;
 use crate::io::remote::RemoteLimits;
-use crate::journal::commit::{Incarnation, largest_batch};
+use crate::journal::commit::Incarnation;
 use crate::journal::ring::FileSlot;
-use crate::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits};
+use crate::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits, largest_batch};
 use crate::log::{LogConfig, Retention};
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::metadata::{Command, Controller, Image};
 use crate::placement::{Placement, ShardMap};
+use crate::settings::cluster::ClusterSettings;
+use crate::settings::log::MetadataLimits;
 use crate::transaction::TransactionSettings;
 
 /// Bounds of a shard's cleaner.
@@ -37,21 +38,6 @@ pub struct CleanerLimits {
     pub bytes_per_second: u64,
     /// Bytes of a shard's backlog, beyond what the sizes of its logs allow, that throttle nobody.
     pub backlog_bytes: u64,
-}
-
-/// How the metadata log is kept.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct MetadataLimits {
-    /// Bytes of the log behind a snapshot with which the next is due.
-    pub snapshot_bytes: u64,
-    /// Milliseconds after which it is due with any.
-    pub snapshot_ms: Option<u64>,
-    /// Bytes of a segment.
-    pub segment_bytes: u64,
-    /// Milliseconds after which a segment is closed.
-    pub segment_ms: u64,
-    /// What stays of the log although two snapshots have it.
-    pub retention: Retention,
 }
 
 /// The snapshots of the metadata that a start has found.

@@ -228,19 +228,6 @@ impl CommitHead {
     }
 }
 
-/// The most bytes a single entry may carry in a journal file of `file_bytes`.
-#[must_use]
-pub const fn largest_entry(file_bytes: u64) -> u64 {
-    file_bytes / 4
-}
-
-/// Bytes of the largest batch that a journal with files of this size takes. Its entry has heads
-/// too, and the block that it begins in, again.
-#[must_use]
-pub const fn largest_batch(file_bytes: u64) -> u64 {
-    largest_entry(file_bytes).saturating_sub(2 * BLOCK as u64)
-}
-
 /// Bytes of a buffer that takes one entry of `payload` bytes.
 #[must_use]
 pub const fn buffer_for(payload: usize) -> usize {

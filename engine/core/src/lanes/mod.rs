@@ -33,7 +33,6 @@ use std::sync::Arc;
 
 use crate::finding::{Finding, Findings};
 use crate::id::{CallId, EffectId, Instant, ShardId, TopicPartition};
-use crate::io::cluster::{ClusterSettings, ReplicationSettings};
 use crate::io::context::Context;
 use crate::io::followers::FollowerFacts;
 use crate::io::message::{Answer, Message, Spent};
@@ -43,6 +42,7 @@ use crate::io::throttle::Throttle;
 use crate::map::Map;
 use crate::metadata::record::BrokerId;
 use crate::partition::Partitions;
+use crate::settings::cluster::{ClusterSettings, ReplicationSettings};
 use inquiries::Inquiries;
 use lane::{Lane, LaneKey};
 use members::Member;

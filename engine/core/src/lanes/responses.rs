@@ -5,7 +5,6 @@ use std::mem;
 use std::ops::Bound;
 
 use crate::id::{EffectId, LeaderEpoch, Offset, TopicPartition};
-use crate::io::cluster::has_corelog_controllers;
 use crate::io::context::Context;
 use crate::io::message::Call;
 use crate::io::notice::lane::LaneNotice;
@@ -15,6 +14,7 @@ use crate::lanes::lane::{Activity, LaneKey, Reading};
 use crate::lanes::session::is_session_error;
 use crate::lanes::{Lanes, PIECE};
 use crate::partition::Partitions;
+use crate::settings::cluster::has_corelog_controllers;
 use crate::storage::Share;
 use crate::storage::reserve::Claim;
 use crate::tiered;

@@ -1,10 +1,10 @@
 //! Decides how a follower continues after a read error has prevented its truncation.
 
 use crate::id::Offset;
-use crate::io::cluster::has_corelog_controllers;
 use crate::io::context::Context;
 use crate::lanes::is_redundant;
 use crate::log::Log;
+use crate::settings::cluster::has_corelog_controllers;
 
 /// The prospects of a blocked repair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,8 +2,8 @@
 //! since the metadata do not say whether backups are still on.
 
 use crate::finding::Finding;
-use crate::io::cluster::knows_tiering;
 use crate::metadata::Image;
+use crate::settings::cluster::knows_tiering;
 use crate::tiered;
 
 /// Brokers that the finding names.

@@ -4,10 +4,10 @@
 //! disk still serves consumers and retention, so it only fences a broker that no partition needs.
 
 use crate::id::{Instant, ShardId};
-use crate::io::cluster::ClusterSettings;
 use crate::io::lifecycle::DiskState;
 use crate::io::notice::lifecycle::{FenceReason, LifecycleNotice};
 use crate::lifecycle::{Action, Step};
+use crate::settings::cluster::ClusterSettings;
 
 /// One shard, as shard 0 knows it.
 #[derive(Clone, Copy, Debug, Default)]

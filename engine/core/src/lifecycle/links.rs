@@ -11,7 +11,6 @@ use crate::finding::{Finding, Findings};
 use crate::id::{
     EffectId, Instant, LeaderEpoch, Offset, PartitionIndex, ShardId, TopicId, TopicPartition,
 };
-use crate::io::cluster::ClusterSettings;
 use crate::io::context::Context;
 use crate::io::effect::Notice;
 use crate::io::fitness::Fitness;
@@ -22,6 +21,7 @@ use crate::io::peer::{
 };
 use crate::metadata::image::Address;
 use crate::metadata::record::BrokerId;
+use crate::settings::cluster::ClusterSettings;
 
 /// A probe fetches so many partitions of a topic that does not exist. Every Kafka broker responds
 /// with an error for each, so both the request and the response exceed a jumbo frame.

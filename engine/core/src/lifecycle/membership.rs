@@ -10,9 +10,6 @@ mod session;
 use std::sync::Arc;
 
 use crate::id::{BrokerEpoch, Instant, Offset};
-use crate::io::cluster::{
-    CORELOG_VERSION, ClusterSettings, Pace, TIERING_LEVEL, has_corelog_controllers,
-};
 use crate::io::event::{Failure, Outcome};
 use crate::io::lifecycle::{ClusterFailure, MembershipSetup};
 use crate::io::log_end::LogEnd;
@@ -27,6 +24,9 @@ use crate::metadata::registration::{
     NO_AUTHORIZER, RunState, StoredRegistration, cluster_features,
 };
 use crate::metadata::replica_defaults::DEFAULT_MIN_ISR;
+use crate::settings::cluster::{
+    CORELOG_VERSION, ClusterSettings, Pace, TIERING_LEVEL, has_corelog_controllers,
+};
 use session::Session;
 
 /// Milliseconds before a failed request is sent again.

@@ -28,7 +28,6 @@ use std::sync::Arc;
 
 use crate::finding::Finding;
 use crate::id::{CallId, EffectId, Instant, ShardId, Ticket, TopicPartition};
-use crate::io::cluster::reports_log_ends;
 use crate::io::context::Context;
 use crate::io::effect::{FileAction, Notice};
 use crate::io::event::{Health, Outcome};
@@ -46,6 +45,7 @@ use crate::metadata::record::DirectoryId;
 use crate::metadata::{Command, Image};
 use crate::observer::Observer;
 use crate::partition::Partitions;
+use crate::settings::cluster::reports_log_ends;
 use directories::Directories;
 use health::ShardHealth;
 use links::Links;

@@ -3,8 +3,9 @@
 //! are read when they are first needed, of an active segment as of a closed one.
 
 use crate::id::{Offset, Timestamp};
+use crate::limits::POINT_SPACING;
 use crate::log::index_file::PAGE_POINTS;
-use crate::log::points::{POINT_SPACING, Points};
+use crate::log::points::Points;
 use crate::position::Point;
 
 /// The index of one segment.

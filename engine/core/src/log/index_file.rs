@@ -17,9 +17,10 @@ use std::ops::Range;
 use bytes::{BufMut, Bytes, BytesMut};
 
 use crate::id::Offset;
+use crate::limits::POINT_SPACING;
 use crate::little_endian::{Fields, put_list};
 use crate::log::Log;
-use crate::log::points::{POINT_SPACING, Points};
+use crate::log::points::Points;
 use crate::position::{OffsetChecksum, Point, Position, get_point, put_point};
 
 const MAGIC: u32 = u32::from_le_bytes(*b"CLX2");

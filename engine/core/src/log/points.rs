@@ -4,9 +4,6 @@
 use crate::id::{Offset, Timestamp};
 use crate::position::{OffsetChecksum, Point};
 
-/// Bytes between two points, unless a batch is larger.
-pub const POINT_SPACING: u64 = 64 << 10;
-
 /// A segment's points, ascending.
 #[derive(Clone, Debug, Default, Eq)]
 pub struct Points {
@@ -132,6 +129,7 @@ impl Points {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::limits::POINT_SPACING;
 
     #[test]
     fn points_are_spaced_and_found() {

@@ -4,7 +4,7 @@ use corelog_mem::SlabSlice;
 
 use crate::file::{SegmentGeneration, SegmentId};
 use crate::id::{AgingTime, Now, Offset, Timestamp, TopicPartition};
-use crate::log::config::LogConfig;
+use crate::log::LogConfig;
 use crate::log::damage::DamagedRanges;
 use crate::log::index::Index;
 use crate::log::read::FileLease;

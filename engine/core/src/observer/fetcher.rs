@@ -7,7 +7,6 @@ use bytes::Bytes;
 
 use crate::file::SnapshotId;
 use crate::id::{EffectId, Instant, Offset};
-use crate::io::cluster::{ClusterSettings, has_corelog_controllers};
 use crate::io::context::Context;
 use crate::io::notice::observer::{ObserverFailure, ObserverNotice};
 use crate::io::peer::{
@@ -22,6 +21,7 @@ use crate::observer::buffer::Buffer;
 use crate::observer::download::Download;
 use crate::observer::pieces::{PIECE_BYTES, PieceNotices, Pieces};
 use crate::observer::quorum::Quorum;
+use crate::settings::cluster::{ClusterSettings, has_corelog_controllers};
 
 /// Bytes of one response from the log: as many NoOps as the buffer takes.
 const LOG_BYTES: u32 = 256 << 10;

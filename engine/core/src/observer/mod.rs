@@ -21,7 +21,6 @@ mod store;
 
 use crate::file::SnapshotId;
 use crate::id::{CallId, EffectId, Instant, Offset, ShardId};
-use crate::io::cluster::has_corelog_controllers;
 use crate::io::context::Context;
 use crate::io::event::Outcome;
 use crate::io::job::{Finished, Job, RunJob};
@@ -38,6 +37,7 @@ use crate::observer::fetcher::Fetcher;
 use crate::observer::store::{Store, Update};
 use crate::partition::Partitions;
 use crate::publisher::Publisher;
+use crate::settings::cluster::has_corelog_controllers;
 
 /// Consecutive snapshots that may be unreadable: one may have been damaged on its way.
 const SNAPSHOT_ATTEMPTS: u32 = 3;

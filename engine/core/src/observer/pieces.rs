@@ -100,7 +100,6 @@ mod tests {
 
     use super::*;
     use crate::id::{LeaderEpoch, Offset, Timestamp};
-    use crate::io::cluster::ClusterSettings;
     use crate::io::peer::{
         MetadataFetched, PeerError, PeerFailure, PeerRequest, PeerResponse, QuorumLeader,
     };
@@ -109,6 +108,7 @@ mod tests {
     use crate::metadata::{Image, Record, batch};
     use crate::observer::fetcher::Fetcher;
     use crate::record::batch::stamp;
+    use crate::settings::cluster::ClusterSettings;
 
     const EPOCH: LeaderEpoch = LeaderEpoch(1);
 

@@ -8,13 +8,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::id::{Instant, LeaderEpoch};
-use crate::io::cluster::ClusterSettings;
 use crate::io::notice::observer::ObserverNotice;
 use crate::io::peer::{PeerFailure, QuorumLeader};
 use crate::metadata::Image;
 use crate::metadata::image::Address;
 use crate::metadata::record::BrokerId;
 use crate::observer::retry::Retry;
+use crate::settings::cluster::ClusterSettings;
 
 /// The observer's view of the quorum.
 #[derive(Debug)]

@@ -6,7 +6,6 @@ use bytes::Bytes;
 
 use crate::file::SnapshotId;
 use crate::id::{Instant, LeaderEpoch, Offset, Timestamp};
-use crate::io::cluster::ClusterSettings;
 use crate::io::notice::observer::{ObserverFailure, ObserverNotice};
 use crate::io::peer::{MetadataFetched, PeerFailure, PeerRequest, PeerResponse};
 use crate::log::EpochEnd;
@@ -16,6 +15,7 @@ use crate::metadata::record::{Broker, BrokerId};
 use crate::metadata::replay::{Input, Replay};
 use crate::metadata::snapshot::Snapshot;
 use crate::observer::fetcher::Fetcher;
+use crate::settings::cluster::ClusterSettings;
 
 /// The committed metadata of the cluster.
 #[derive(Debug)]

@@ -4,7 +4,6 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use crate::id::{Instant, Offset, TopicPartition};
-use crate::io::cluster::ReplicationSettings;
 use crate::io::context::Context;
 use crate::io::effect::Notice;
 use crate::io::event::Adopted;
@@ -21,6 +20,7 @@ use crate::mirror::mirror_of;
 use crate::partition::{PartitionNews, Partitions};
 use crate::placement::Placement;
 use crate::replica::{IsrReport, Leader, Presence, Replica, Role, View};
+use crate::settings::cluster::ReplicationSettings;
 use crate::storage::LogSlot;
 use crate::tiered;
 

@@ -5,10 +5,10 @@ use bytes::{BufMut, Bytes, BytesMut};
 use crate::big_endian::{DecodeError, Reader, put_list, put_string, put_tagged};
 use crate::metadata::image::Address;
 use crate::metadata::record::{BrokerId, DirectoryId};
-use crate::quorum::settings::KRAFT_LEVEL;
 use crate::quorum::voters::{Voter, VoterId};
 use crate::record::compress::MAX_DECOMPRESSED;
 use crate::record::{BatchHeader, Records};
+use crate::settings::controller::KRAFT_LEVEL;
 
 /// The key and the value of a control record.
 pub(super) type ControlRecord = ([u8; 4], Bytes);

@@ -8,7 +8,7 @@ use crate::metadata::image::ReplayError;
 use crate::metadata::{Image, Record};
 use crate::quorum::fitness::Reports;
 use crate::quorum::notice::ControllerNotice;
-use crate::quorum::settings::ControllerSettings;
+use crate::settings::controller::ControllerSettings;
 
 /// A decision in the making.
 #[derive(Debug)]

@@ -16,9 +16,9 @@ use crate::metadata::{Image, Record};
 use crate::quorum::draft::Draft;
 use crate::quorum::partitions::{Departure, ELR_VERSION, remove_broker};
 use crate::quorum::records::BrokerChange;
-use crate::quorum::settings::ControllerSettings;
 use crate::quorum::voters::VoterSet;
 use crate::quorum::{admin, control, records};
+use crate::settings::controller::ControllerSettings;
 use crate::tiered;
 
 /// The features that are on in a new cluster. `metadata.version` must be its first record.

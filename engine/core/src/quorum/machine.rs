@@ -37,8 +37,8 @@ use crate::quorum::foundation::QuorumSnapshot;
 use crate::quorum::io::{ConnectionId, Effect, Event};
 use crate::quorum::notice::ControllerNotice;
 use crate::quorum::request::{ControllerStatus, Leader, Request, Response};
-use crate::quorum::settings::ControllerSettings;
 use crate::quorum::voters::Voter;
+use crate::settings::controller::ControllerSettings;
 use leadership::Leadership;
 use node::{Context, Node};
 

@@ -3,7 +3,7 @@
 //!
 //! Modules, lowest first:
 //!
-//! - [`voters`], [`settings`], [`request`], [`notice`], [`io`]: the machine's inputs and outputs
+//! - [`voters`], [`request`], [`notice`], [`io`]: the machine's inputs and outputs
 //! - [`forming`]: the search for a quorum and its leader
 //! - `fitness`: declined leaderships and broken links, as the brokers report them
 //! - [`draft`]: the records of one decision, and the image after them
@@ -27,7 +27,6 @@ pub mod notice;
 pub mod partitions;
 mod records;
 pub mod request;
-pub mod settings;
 pub mod voters;
 
 pub use machine::QuorumController;

@@ -4,14 +4,14 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use crate::id::BrokerEpoch;
-use crate::io::cluster::TIERING_LEVEL;
 use crate::metadata::Record;
 use crate::metadata::image::{Address, RegisteredBroker};
 use crate::metadata::record::{BrokerId, DirectoryId, Value};
 use crate::quorum::admin;
 use crate::quorum::request::BrokerRegistration;
-use crate::quorum::settings::CORELOG_VERSION;
 use crate::quorum::voters::Voter;
+use crate::settings::cluster::TIERING_LEVEL;
+use crate::settings::controller::CORELOG_VERSION;
 
 /// A change of a broker's registration.
 #[derive(Clone, Copy, Debug)]

@@ -15,7 +15,6 @@ use std::sync::Arc;
 
 use crate::finding::{Finding, Findings};
 use crate::id::{EffectId, Instant, Offset, TopicPartition};
-use crate::io::cluster::{ClusterSettings, has_corelog_controllers};
 use crate::io::context::Context;
 use crate::io::effect::Notice;
 use crate::io::event::Event;
@@ -27,6 +26,7 @@ use crate::metadata::record::BrokerId;
 use crate::metadata::replica_defaults;
 use crate::partition::{Partitions, lost_replicas};
 use crate::rewrite::PIECE_BYTES;
+use crate::settings::cluster::{ClusterSettings, has_corelog_controllers};
 use crate::storage::{LogSlot, Storage};
 use attempt::{Attempt, Progress};
 use case::{Case, Failed, Skip};

@@ -5,7 +5,6 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 
 use crate::id::{EffectId, Offset, TopicPartition};
-use crate::io::cluster::ClusterSettings;
 use crate::io::context::Context;
 use crate::io::notice::repair::Obstacle;
 use crate::io::peer::{
@@ -15,6 +14,7 @@ use crate::metadata::image::Address;
 use crate::metadata::record::BrokerId;
 use crate::partition::lost_replicas;
 use crate::rewrite::{Input, PIECE_BYTES};
+use crate::settings::cluster::ClusterSettings;
 
 /// Milliseconds that a replica may wait for its high watermark to pass the offset.
 const WAIT_MS: u32 = 100;

@@ -3,12 +3,11 @@
 use bytes::Bytes;
 use corelog_mem::{BLOCK, SlabSlice};
 
-use crate::cleaner::is_placeholder;
 use crate::file::{PADDING, SegmentId};
 use crate::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 use crate::log::{CleanedSegment, Pages, Points, whole_index};
 use crate::record::batch::{Attributes, crc_matches};
-use crate::record::retain::put_empty;
+use crate::record::retain::{is_placeholder, put_empty};
 use crate::record::{BatchHeader, Sequence, split};
 
 /// The state of a new file.

@@ -259,9 +259,9 @@ fn moved(
 mod tests {
     use super::*;
     use crate::id::{PartitionIndex, TopicId};
-    use crate::io::cluster::ClusterSettings;
     use crate::metadata::record::{Broker, DirectoryId};
     use crate::metadata::{Image, Record, first_state};
+    use crate::settings::cluster::ClusterSettings;
 
     #[test]
     fn in_a_cluster_a_replica_in_another_directory_starts_empty() {

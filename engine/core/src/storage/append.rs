@@ -8,7 +8,7 @@ use crate::io::event::{Failure, FileName, Health, Outcome};
 use crate::io::job::{Job, RunJob};
 use crate::io::precondition::Precondition;
 use crate::io::request::{Append, AppendError, Appended, MirrorRefusal};
-use crate::journal::commit::largest_batch;
+use crate::limits::largest_batch;
 use crate::log::{CopiedBatch, CopyBatch, Log, Offsets, PreparedAppend, ReadError};
 use crate::producer::{Verdict, Verification};
 use crate::record::batch::crc_matches;

@@ -4,7 +4,7 @@
 use crate::io::context::Context;
 use crate::io::effect::{FileAction, Notice};
 use crate::io::event::{Failure, FileName, Health, Outcome};
-use crate::journal::commit::largest_batch;
+use crate::limits::largest_batch;
 use crate::log::Allocation;
 use crate::log::spares::SpareOffer;
 use crate::storage::{LogSlot, Operation, Storage};

@@ -22,7 +22,7 @@ use corelog_core::io::request::{
     Append, AppendError, Delete, DeletedRange, Deletion, Fetch, FetchPart, Fetched, GroupCall,
     Lookup, Reply, Request, Target,
 };
-use corelog_core::io::setup::{MetadataLimits, ShardLimits};
+use corelog_core::io::setup::ShardLimits;
 use corelog_core::io::verify::Verify;
 use corelog_core::journal::commit::Incarnation;
 use corelog_core::log::{BatchCheck, LogConfig, Offsets, Piece, ReadError};
@@ -31,6 +31,7 @@ use corelog_core::metadata::record::Broker as Identity;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::metadata::{Command, Delta, Image, Record};
 use corelog_core::record::{BatchBuilder, BatchHeader, Codec, NewRecord, batch};
+use corelog_core::settings::log::MetadataLimits;
 use corelog_core::shard::Shard;
 use corelog_core::shard::registration::Standing;
 

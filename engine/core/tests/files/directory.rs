@@ -8,9 +8,9 @@ use bytes::Bytes;
 use corelog_core::boot::effect::{BootAnswer, BootEffect};
 use corelog_core::file::{EntryFile, JournalFile, ManifestName, RescueFile, SegmentId, SnapshotId};
 use corelog_core::id::{LeaderEpoch, TopicPartition};
-use corelog_core::io::cluster::ClusterSettings;
 use corelog_core::io::setup::CleanerLimits;
 use corelog_core::limits::ManifestLimits;
+use corelog_core::settings::cluster::ClusterSettings;
 
 /// A file of the core's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

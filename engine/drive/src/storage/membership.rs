@@ -8,8 +8,8 @@ use std::path::{self, Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
 use corelog_core::boot::{DirectoryFacts, MembershipPlan};
-use corelog_core::io::cluster::ClusterSettings;
 use corelog_core::metadata::registration::{Registration, RunState, StoredRegistration};
+use corelog_core::settings::cluster::ClusterSettings;
 
 use crate::error::{IoContext, RunError};
 use crate::settings::Settings;

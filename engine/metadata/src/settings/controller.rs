@@ -1,7 +1,7 @@
 //! The settings of a controller.
 
-pub use crate::io::cluster::{CORELOG_VERSION, SHORT_HEARTBEAT_MS, SHORT_SESSION_MS};
 use crate::metadata::Record;
+pub use crate::settings::cluster::{CORELOG_VERSION, SHORT_HEARTBEAT_MS, SHORT_SESSION_MS};
 
 /// The level of `kraft.version`: voters can be added and removed (KIP-853).
 pub const KRAFT_LEVEL: i16 = 1;
@@ -10,10 +10,10 @@ pub const KRAFT_LEVEL: i16 = 1;
 pub const DRAINED_NODES: &str = "drained.nodes";
 
 /// The config on which the controller and all leaders must agree.
-pub(super) const MIN_ISR: &str = "min.insync.replicas";
+pub const MIN_ISR: &str = "min.insync.replicas";
 
 /// The config that allows unclean elections, of a topic or as a default.
-pub(super) const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
+pub const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
 
 /// How the active controller decides, and when a voter writes a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 use std::str::FromStr;
 
 use crate::id::AgingTime;
-use crate::limits::DEFAULT_PRODUCERS;
-use crate::log::caching::Caching;
-use crate::log::points::POINT_SPACING;
+use crate::limits::{DEFAULT_PRODUCERS, POINT_SPACING};
+use crate::settings::caching::Caching;
 use crate::tiered::grace::Grace;
 use crate::{mirror, tiered};
 
@@ -288,4 +287,19 @@ impl LogConfig {
             index_spacing: self.index_spacing,
         }
     }
+}
+
+/// How the metadata log is kept.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MetadataLimits {
+    /// Bytes of the log behind a snapshot with which the next is due.
+    pub snapshot_bytes: u64,
+    /// Milliseconds after which it is due with any.
+    pub snapshot_ms: Option<u64>,
+    /// Bytes of a segment.
+    pub segment_bytes: u64,
+    /// Milliseconds after which a segment is closed.
+    pub segment_ms: u64,
+    /// What stays of the log although two snapshots have it.
+    pub retention: Retention,
 }

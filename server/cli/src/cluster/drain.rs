@@ -8,7 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use corelog_core::quorum::settings::DRAINED_NODES;
+use corelog_core::settings::controller::DRAINED_NODES;
 use corelog_wire::error_code::ErrorCode;
 use serde::Serialize;
 

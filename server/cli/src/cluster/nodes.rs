@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use corelog_client::ClientError;
-use corelog_core::quorum::settings::{CORELOG_VERSION, DRAINED_NODES};
+use corelog_core::settings::controller::{CORELOG_VERSION, DRAINED_NODES};
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_cluster::DescribeClusterRequest;

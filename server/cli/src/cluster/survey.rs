@@ -6,7 +6,7 @@ use std::sync::mpsc;
 use std::thread::{self, Scope, ScopedJoinHandle};
 
 use corelog_client::ClientError;
-use corelog_core::quorum::settings::DRAINED_NODES;
+use corelog_core::settings::controller::DRAINED_NODES;
 use corelog_wire::error_code::ErrorCode::ClusterAuthorizationFailed;
 use corelog_wire::messages::describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
 

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use corelog_core::id::{ProducerEpoch, ProducerId};
+use corelog_base::id::{ProducerEpoch, ProducerId};
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::init_producer_id::InitProducerIdRequest;

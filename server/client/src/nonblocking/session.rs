@@ -5,7 +5,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use corelog_core::id::{ProducerEpoch, ProducerId};
+use corelog_base::id::{ProducerEpoch, ProducerId};
 use corelog_wire::api::ApiKey;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;

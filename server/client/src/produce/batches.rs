@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use corelog_core::id::{ProducerEpoch, ProducerId};
-use corelog_core::record::builder::BatchTooLarge;
-use corelog_core::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Sequence};
+use corelog_base::id::{ProducerEpoch, ProducerId};
+use corelog_base::record::builder::BatchTooLarge;
+use corelog_base::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Sequence};
 
 /// Bytes of a batch, before compression: half of what brokers take by default.
 const BATCH_BYTES: usize = 512 << 10;

@@ -4,9 +4,9 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use corelog_core::id::DirectoryIndex;
-use corelog_core::placement::{Slot, assign};
+use corelog_base::id::DirectoryIndex;
 use corelog_host::core_list;
+use corelog_metadata::placement::{Slot, assign};
 
 use crate::broker::Config;
 use crate::core_fault::{CoreFault, MAX_SHARDS};

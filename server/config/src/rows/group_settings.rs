@@ -1,6 +1,6 @@
 //! The rows for groups: those of Kafka's `GroupConfig`, by name.
 
-use corelog_core::group::settings::{
+use corelog_coordinator::group::settings::{
     ASSIGNMENT_INTERVAL_CONFIG, HEARTBEAT_CONFIG, SESSION_CONFIG, STICKY_ASSIGNOR,
 };
 

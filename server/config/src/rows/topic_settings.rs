@@ -1,7 +1,7 @@
 //! The rows for topics: every topic setting of Kafka 4.4 with its type, bounds and default, and
 //! ours. The broker-wide defaults in `broker_settings` take type, bounds and text from here.
 
-use corelog_core::log::Caching;
+use corelog_metadata::settings::caching::Caching;
 
 use crate::setting::{
     Effect, Form, INT_MAX, Kind, LONG_MAX, MIB, Setting, Unit, hours, int, long, minutes, same,

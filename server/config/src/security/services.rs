@@ -3,7 +3,7 @@
 
 use std::net::IpAddr;
 
-use corelog_core::metadata::image::Address;
+use corelog_metadata::metadata::image::Address;
 use corelog_security::endpoint::EndpointSettings;
 use corelog_security::protocol::SecurityProtocol::{self, Plaintext, SaslSsl, Ssl};
 

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use corelog_core::quorum::settings::ControllerSettings;
+use corelog_metadata::settings::controller::ControllerSettings;
 
 use super::super::describe::{describe_broker, describe_cluster};
 use super::super::load::{Loaded, load, load_voter};

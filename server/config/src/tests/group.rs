@@ -1,6 +1,6 @@
 //! A group's own settings: what is refused, and how they are shown.
 
-use corelog_core::group::GroupSettings;
+use corelog_coordinator::group::GroupSettings;
 
 use super::super::describe::describe_group;
 use super::super::group::{accepts, validate};

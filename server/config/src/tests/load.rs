@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use corelog_core::metadata::image::Address;
+use corelog_metadata::metadata::image::Address;
 
 use super::super::broker::{Config, Cores, LogLevel, TooManyReplicas};
 use super::super::listener::Listener;

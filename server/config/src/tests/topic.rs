@@ -15,7 +15,7 @@ fn topic(overrides: &[(&str, &str)]) -> TopicConfig {
 #[test]
 fn a_topic_that_sets_nothing() {
     let expected = TopicConfig {
-        tiering: corelog_core::log::LogConfig::default().tiering,
+        tiering: corelog_metadata::settings::log::LogConfig::default().tiering,
         cleanup: Cleanup::Delete,
         retention: Retention { ms: Some(604_800_000), bytes: None },
         compression: Compression::Producer,
@@ -72,7 +72,7 @@ fn its_own_settings_count() {
         ("unclean.leader.election.enable", "true"),
     ]);
     let expected = TopicConfig {
-        tiering: corelog_core::log::LogConfig::default().tiering,
+        tiering: corelog_metadata::settings::log::LogConfig::default().tiering,
         cleanup: Cleanup::CompactAndDelete,
         retention: Retention { ms: None, bytes: Some(1000) },
         compression: Compression::Gzip(4),

@@ -1,8 +1,8 @@
 //! The first requests of a connection: ApiVersions, and SASL requests outside a login.
 
-use corelog_core::io::cluster::{CORELOG_VERSION, TIERING_LEVEL};
 use corelog_core::metadata::image::KRAFT_VERSION;
 use corelog_core::quorum::admin::controller_features;
+use corelog_core::settings::cluster::{CORELOG_VERSION, TIERING_LEVEL};
 use corelog_wire::api::{ApiKey, Message, Served};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};

@@ -5,7 +5,6 @@ use std::net::IpAddr;
 
 use bytes::Bytes;
 use corelog_core::id::{BrokerEpoch, LeaderEpoch, Offset, ProducerId, TopicPartition};
-use corelog_core::io::cluster::CONTROLLERS_LACK_TIERING;
 use corelog_core::io::log_end::LogEnd;
 use corelog_core::io::peer::{
     CommittedIsr, Envelope, Heartbeat, HeartbeatReply, IsrChange, PeerFailure, PeerResponse,
@@ -13,6 +12,7 @@ use corelog_core::io::peer::{
 };
 use corelog_core::metadata::record::{BrokerId, DirectoryId, LeaderRecovery};
 use corelog_core::metadata::tiering::TieringCommand;
+use corelog_core::settings::cluster::CONTROLLERS_LACK_TIERING;
 use corelog_wire::messages::allocate_producer_ids::AllocateProducerIdsRequest;
 use corelog_wire::messages::alter_partition::{self as alter, AlterPartitionRequest};
 use corelog_wire::messages::assign_replicas_to_dirs::{

@@ -22,8 +22,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use corelog_core::id::ShardId;
-use corelog_core::io::cluster::ClusterSettings;
 use corelog_core::io::peer::{Channel, PeerFailure, PeerRequest, PeerResponse};
+use corelog_core::settings::cluster::ClusterSettings;
 use corelog_drive::{PeerFuture, PeerLink, PeerProtocol, PeerSession, ShardHandle};
 use corelog_security::endpoint::NodeSecurity;
 

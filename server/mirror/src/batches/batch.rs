@@ -1,10 +1,10 @@
 //! One magic-2 batch, and the encoding of new ones.
 
 use bytes::Bytes;
-use corelog_core::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
-use corelog_core::record::batch::{ATTRIBUTES_AT, Attributes, HEADER_LEN};
-use corelog_core::record::retain::put_empty;
-use corelog_core::record::{BatchHeader, Codec, Sequence, recompress};
+use corelog_base::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
+use corelog_base::record::batch::{ATTRIBUTES_AT, Attributes, HEADER_LEN};
+use corelog_base::record::retain::put_empty;
+use corelog_base::record::{BatchHeader, Codec, Sequence, recompress};
 
 use super::expansion::{Expanded, Turn, expand};
 use super::limits::CONVERTED_MAX;

@@ -3,9 +3,9 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use bytes::Bytes;
-use corelog_core::id::LeaderEpoch;
-use corelog_core::record::batch::HEADER_LEN;
-use corelog_core::record::{BatchHeader, Record};
+use corelog_base::id::LeaderEpoch;
+use corelog_base::record::batch::HEADER_LEN;
+use corelog_base::record::{BatchHeader, Record};
 
 use super::batch::Batch;
 use super::malformed::Malformed;

@@ -4,9 +4,9 @@ use std::cell::Cell;
 use std::ops::Deref;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use corelog_core::record::batch::HEADER_LEN;
-use corelog_core::record::compress::{Decoder, DecompressError};
-use corelog_core::record::{BatchHeader, Codec, Records, RecordsError};
+use corelog_base::record::batch::HEADER_LEN;
+use corelog_base::record::compress::{Decoder, DecompressError};
+use corelog_base::record::{BatchHeader, Codec, Records, RecordsError};
 
 use super::limits::limits;
 use super::malformed::Malformed;
@@ -173,7 +173,7 @@ fn fault(offset: i64, most: usize, why: DecompressError) -> Malformed {
 
 #[cfg(test)]
 mod tests {
-    use corelog_core::record::{BatchBuilder, NewRecord};
+    use corelog_base::record::{BatchBuilder, NewRecord};
 
     use super::*;
 

@@ -10,9 +10,9 @@
 
 use std::borrow::Cow;
 
-use corelog_core::id::Timestamp;
-use corelog_core::record::batch::Attributes;
-use corelog_core::record::{BatchHeader, Codec};
+use corelog_base::id::Timestamp;
+use corelog_base::record::batch::Attributes;
+use corelog_base::record::{BatchHeader, Codec};
 use twox_hash::XxHash32;
 
 use super::batch::{Batch, CODEC_BITS, Encoder, LOG_APPEND_BIT, plain_header};

@@ -1,8 +1,8 @@
 //! Reads a fetch response of any format as verified magic-2 batches.
 
 use bytes::{Buf, Bytes};
-use corelog_core::record::batch::{FRAME_LEN, MAGIC, crc_matches};
-use corelog_core::record::{BatchHeader, FrameError, Marker};
+use corelog_base::record::batch::{FRAME_LEN, MAGIC, crc_matches};
+use corelog_base::record::{BatchHeader, FrameError, Marker};
 
 use super::batch::Batch;
 use super::expansion::expand;

@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use corelog_core::id::{ProducerId, Timestamp};
-use corelog_core::record::BatchHeader;
+use corelog_base::id::{ProducerId, Timestamp};
+use corelog_base::record::BatchHeader;
 use crc32c::{crc32c, crc32c_combine};
 
 use super::batch::{Batch, CRC_AT, plain_header};

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use corelog_core::group::name::partition_of;
-use corelog_core::id::PartitionIndex;
-use corelog_core::metadata::name::CONSUMER_OFFSETS;
-use corelog_core::metadata::record::BrokerId;
-use corelog_core::metadata::{Image, Topic};
-use corelog_core::mirror::{GROUP, RESTORE, SEALED, Seal, mirror_of};
+use corelog_base::id::PartitionIndex;
+use corelog_coordinator::group::name::partition_of;
+use corelog_metadata::metadata::name::CONSUMER_OFFSETS;
+use corelog_metadata::metadata::record::BrokerId;
+use corelog_metadata::metadata::{Image, Topic};
+use corelog_metadata::mirror::{GROUP, RESTORE, SEALED, Seal, mirror_of};
 use serde::{Deserialize, Serialize};
 
 use crate::assignment::MirroredTopic;

@@ -1,9 +1,11 @@
 //! A catalog follows the records of the metadata log.
 
-use corelog_core::id::{PartitionIndex, TopicId};
-use corelog_core::metadata::record::{Broker, BrokerId, ConfigRecord, ConfigResource, DirectoryId};
-use corelog_core::metadata::{Image, Record, first_state};
-use corelog_core::mirror::{NAME, SEALED};
+use corelog_base::id::{PartitionIndex, TopicId};
+use corelog_metadata::metadata::record::{
+    Broker, BrokerId, ConfigRecord, ConfigResource, DirectoryId,
+};
+use corelog_metadata::metadata::{Image, Record, first_state};
+use corelog_metadata::mirror::{NAME, SEALED};
 
 use super::*;
 use crate::report::{CopyState, NodeReport, PartitionReport, TopicReport};

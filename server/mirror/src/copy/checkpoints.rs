@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use corelog_client::nonblocking::{Error, Target};
-use corelog_core::mirror::GROUP;
+use corelog_metadata::mirror::GROUP;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use corelog_core::record::split;
+use corelog_base::record::split;
 
 use super::lag::Millis;
 

@@ -4,9 +4,9 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use bytes::Bytes;
-use corelog_core::id::Timestamp;
-use corelog_core::record::batch::HEADER_LEN;
-use corelog_core::record::{BatchHeader, split};
+use corelog_base::id::Timestamp;
+use corelog_base::record::batch::HEADER_LEN;
+use corelog_base::record::{BatchHeader, split};
 
 use crate::batches::{self, Comparison, Digest, Malformed, expand};
 

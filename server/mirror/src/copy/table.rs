@@ -7,7 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use bytes::Bytes;
 use corelog_client::nonblocking::{Broker, Client};
 use corelog_config::mirror::State;
-use corelog_core::mirror::{ADOPTED, SOURCE};
+use corelog_metadata::mirror::{ADOPTED, SOURCE};
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 use tokio::sync::Notify;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_client::nonblocking::{EARLIEST, LATEST, Target};
 use corelog_client::shell;
-use corelog_core::mirror::{SEALED_ENDS, SOURCE};
+use corelog_metadata::mirror::{SEALED_ENDS, SOURCE};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use corelog_client::escape::Escaped;
 use corelog_client::nonblocking::{Broker, Connector};
 use corelog_config::mirror::{Mirror, State, is_of_vendor};
-use corelog_core::mirror::{NAME, SEALED};
+use corelog_metadata::mirror::{NAME, SEALED};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use corelog_wire::messages::metadata::MetadataRequest;

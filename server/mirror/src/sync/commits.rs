@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use corelog_core::mirror::CLIENT_ID;
+use corelog_metadata::mirror::CLIENT_ID;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterSharePartition, AlterShareTopic,

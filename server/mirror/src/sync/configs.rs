@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use corelog_client::nonblocking::Broker;
-use corelog_core::metadata::name::CONSUMER_OFFSETS;
+use corelog_metadata::metadata::name::CONSUMER_OFFSETS;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResult,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Mutex;
 
 use corelog_client::nonblocking::Broker;
-use corelog_core::mirror::ADOPTED;
+use corelog_metadata::mirror::ADOPTED;
 use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
 use corelog_wire::text::Str;
 

@@ -93,7 +93,9 @@ impl Coordinator<'_> {
         let mut response = self.peer.call(Some(self.broker), &ListGroupsRequest::default()).await?;
         let action = format!("list the groups of broker {}", self.broker.id);
         self.peer.check(response.error_code, None, &action)?;
-        response.groups.retain(|group| !corelog_core::mirror::is_reserved_group(&group.group_id));
+        response
+            .groups
+            .retain(|group| !corelog_metadata::mirror::is_reserved_group(&group.group_id));
         Ok(response.groups)
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use corelog_client::nonblocking::Broker;
-use corelog_core::mirror::GROUP;
+use corelog_metadata::mirror::GROUP;
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 

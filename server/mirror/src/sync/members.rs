@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use corelog_core::group::embedded::read_subscription;
+use corelog_coordinator::group::embedded::read_subscription;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::consumer_group_describe::ConsumerGroupDescribeRequest;
 use corelog_wire::messages::describe_groups::DescribeGroupsRequest;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use corelog_core::mirror::{NAME, SEALED, SOURCE};
+use corelog_metadata::mirror::{NAME, SEALED, SOURCE};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::create_partitions::{CreatePartitionsRequest, CreatePartitionsTopic};
 use corelog_wire::messages::create_topics::{

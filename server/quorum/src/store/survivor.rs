@@ -8,9 +8,9 @@ use corelog_core::quorum::QuorumController;
 use corelog_core::quorum::forming::QuorumId;
 use corelog_core::quorum::foundation::Foundation;
 use corelog_core::quorum::io::{Effect, Event};
-use corelog_core::quorum::settings::ControllerSettings;
 use corelog_core::quorum::voters::{Voter, VoterSet};
 use corelog_core::record::BatchHeader;
+use corelog_core::settings::controller::ControllerSettings;
 use openraft::{AsyncRuntime, EntryPayload};
 
 use super::handle::{Store, first_snapshot};

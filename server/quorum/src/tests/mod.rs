@@ -15,8 +15,8 @@ use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::metadata::registration::Endpoint;
 use corelog_core::quorum::admin::controller_features;
 use corelog_core::quorum::request::{BrokerRegistration, Request};
-use corelog_core::quorum::settings::ControllerSettings;
 use corelog_core::quorum::voters::{Voter, VoterId};
+use corelog_core::settings::controller::ControllerSettings;
 
 use crate::options::{Format, Founding, Options};
 use crate::types::NodeId;

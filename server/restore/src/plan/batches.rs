@@ -3,10 +3,10 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use corelog_core::id::{LeaderEpoch, Offset, Timestamp};
-use corelog_core::record::batch::{stamp, total_len};
-use corelog_core::remote::object::Outcome;
+use corelog_base::id::{LeaderEpoch, Offset, Timestamp};
+use corelog_base::record::batch::{stamp, total_len};
 use corelog_mirror::batches::{Run, prepare};
+use corelog_remote::object::Outcome;
 
 /// The size of an append, unless one batch is larger.
 const APPEND_BYTES: usize = 1 << 20;

@@ -5,14 +5,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use corelog_core::group::record::{self as group, Committed, OffsetKey};
-use corelog_core::id::{Offset, ProducerId, TopicPartition};
-use corelog_core::mirror::is_reserved_group;
-use corelog_core::record::compress::MAX_DECOMPRESSED;
-use corelog_core::record::{Marker, Record, Records, TransactionEnd, split};
-use corelog_core::share::ShareKey;
-use corelog_core::share::state::Backup;
-use corelog_core::share::state::record::{self as share, Progress};
+use corelog_base::id::{Offset, ProducerId, TopicPartition};
+use corelog_base::record::compress::MAX_DECOMPRESSED;
+use corelog_base::record::{Marker, Record, Records, TransactionEnd, split};
+use corelog_coordinator::group::record::{self as group, Committed, OffsetKey};
+use corelog_coordinator::share::ShareKey;
+use corelog_coordinator::share::state::Backup;
+use corelog_coordinator::share::state::record::{self as share, Progress};
+use corelog_metadata::mirror::is_reserved_group;
 
 use super::some;
 use super::topics::Planned;

@@ -1,9 +1,9 @@
 //! Whether this cluster may take the store.
 
-use corelog_core::id::Timestamp;
-use corelog_core::metadata::Image;
-use corelog_core::remote::cluster::ClusterObject;
-use corelog_core::tiered::{self, RESTORING};
+use corelog_base::id::Timestamp;
+use corelog_metadata::metadata::Image;
+use corelog_metadata::tiered::{self, RESTORING};
+use corelog_remote::cluster::ClusterObject;
 
 use super::{SCHEMAS, some};
 

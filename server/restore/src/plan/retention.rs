@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use corelog_core::id::{Timestamp, TopicId};
-use corelog_core::metadata::name::is_internal;
-use corelog_core::metadata::record::{BrokerId, ConfigResource};
-use corelog_core::metadata::{Image, Record};
-use corelog_core::mirror::NAME;
-use corelog_core::remote::manifest::RemoteLog;
-use corelog_core::tiered::grace::{GRACE_MS, Grace};
+use corelog_base::id::{Timestamp, TopicId};
+use corelog_metadata::metadata::name::is_internal;
+use corelog_metadata::metadata::record::{BrokerId, ConfigResource};
+use corelog_metadata::metadata::{Image, Record};
+use corelog_metadata::mirror::NAME;
+use corelog_metadata::tiered::grace::{GRACE_MS, Grace};
+use corelog_remote::manifest::RemoteLog;
 
 use super::settings::{Settings, config};
 use super::some;

@@ -2,19 +2,19 @@
 
 use std::collections::BTreeSet;
 
+use corelog_base::id::ProducerId;
 use corelog_config::mirror::{Mirror, State, is_continuation, names, split_key};
-use corelog_core::acl::{
+use corelog_metadata::acl::{
     Acl, CLUSTER, Decision, Operation, PatternType, Permission, Policy, ResourceType, Subject,
 };
-use corelog_core::id::ProducerId;
-use corelog_core::metadata::image::{
+use corelog_metadata::metadata::image::{
     GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION, TRANSACTION_VERSION, acl_record,
 };
-use corelog_core::metadata::record::{
+use corelog_metadata::metadata::record::{
     BrokerId, ConfigRecord, ConfigResource, HIDDEN, NO_BROKER_EPOCH,
 };
-use corelog_core::metadata::{Image, Record};
-use corelog_core::mirror::NAME;
+use corelog_metadata::metadata::{Image, Record};
+use corelog_metadata::mirror::NAME;
 
 use super::some;
 use super::topics::{MIN_ISR, Planned, lower};

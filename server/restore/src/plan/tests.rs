@@ -3,28 +3,28 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use corelog_core::acl::{Acl, Operation, Permission, Policy};
-use corelog_core::group::record::{self as group, Committed, OffsetKey};
-use corelog_core::id::{
+use corelog_base::id::{
     LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Timestamp, TopicId,
     TopicPartition,
 };
-use corelog_core::metadata::image::{StoredCredential, acl_record};
-use corelog_core::metadata::record::{BrokerId, ConfigResource, HIDDEN};
-use corelog_core::metadata::registration::Registration;
-use corelog_core::metadata::{Image, Record};
-use corelog_core::mirror::GROUP;
-use corelog_core::record::{
+use corelog_base::record::{
     BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd, split,
 };
-use corelog_core::remote::cluster::{ClusterObject, Revision, TopicObject};
-use corelog_core::remote::manifest::{Claim, Name, ObjectRef, Purpose, RemoteLog, RemoteManifest};
-use corelog_core::remote::object::Outcome;
-use corelog_core::share::ShareKey;
-use corelog_core::share::state::record::{self as share, Progress};
-use corelog_core::share::state::{DeliveryState, StateBatch};
-use corelog_core::tiered::grace::{GRACE_MS, Grace};
-use corelog_core::tiered::{OWNER, RESTORING};
+use corelog_coordinator::group::record::{self as group, Committed, OffsetKey};
+use corelog_coordinator::share::ShareKey;
+use corelog_coordinator::share::state::record::{self as share, Progress};
+use corelog_coordinator::share::state::{DeliveryState, StateBatch};
+use corelog_metadata::acl::{Acl, Operation, Permission, Policy};
+use corelog_metadata::metadata::image::{StoredCredential, acl_record};
+use corelog_metadata::metadata::record::{BrokerId, ConfigResource, HIDDEN};
+use corelog_metadata::metadata::registration::Registration;
+use corelog_metadata::metadata::{Image, Record};
+use corelog_metadata::mirror::GROUP;
+use corelog_metadata::tiered::grace::{GRACE_MS, Grace};
+use corelog_metadata::tiered::{OWNER, RESTORING};
+use corelog_remote::cluster::{ClusterObject, Revision, TopicObject};
+use corelog_remote::manifest::{Claim, Name, ObjectRef, Purpose, RemoteLog, RemoteManifest};
+use corelog_remote::object::Outcome;
 
 use super::batches::{markers, next_run};
 use super::groups::{Positions, Replay};

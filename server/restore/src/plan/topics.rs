@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use corelog_base::id::{LeaderEpoch, PartitionIndex, TopicId, TopicPartition};
 use corelog_config::mirror::FAILOVERS;
-use corelog_core::id::{LeaderEpoch, PartitionIndex, TopicId, TopicPartition};
-use corelog_core::metadata::Image;
-use corelog_core::metadata::image::PINNED_CORES;
-use corelog_core::metadata::name::is_internal;
-use corelog_core::mirror::{NAME, RESTORE};
-use corelog_core::remote::cluster::{Revision, TopicObject};
-use corelog_core::remote::manifest::{RemoteLog, RemoteManifest};
-use corelog_core::tiered::{self, ENABLE};
+use corelog_metadata::metadata::Image;
+use corelog_metadata::metadata::image::PINNED_CORES;
+use corelog_metadata::metadata::name::is_internal;
+use corelog_metadata::mirror::{NAME, RESTORE};
+use corelog_metadata::tiered::{self, ENABLE};
+use corelog_remote::cluster::{Revision, TopicObject};
+use corelog_remote::manifest::{RemoteLog, RemoteManifest};
 
 use super::{SCHEMAS, some};
 use crate::report::{PartitionReport, Report, TopicReport};

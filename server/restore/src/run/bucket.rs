@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use corelog_core::remote::Malformed;
-use corelog_core::remote::store::{
+use corelog_remote::Malformed;
+use corelog_remote::store::{
     Operation, Outage, PutMode, Response, StoreError, StoreResult, Version,
 };
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use corelog_client::nonblocking::{Client, Identity, Pool};
-use corelog_core::metadata::Image;
+use corelog_metadata::metadata::Image;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use tokio::sync::{Mutex, Semaphore, watch};
 use tokio::time::{Instant, sleep};

@@ -1,10 +1,10 @@
 //! Takes the store from its previous owner, whose conditional writes then fail.
 
 use bytes::Bytes;
-use corelog_core::id::{LeaderEpoch, TopicPartition};
-use corelog_core::remote::cluster::ClusterObject;
-use corelog_core::remote::keys;
-use corelog_core::remote::manifest::{Claim, Purpose, RemoteLog, RemoteManifest};
+use corelog_base::id::{LeaderEpoch, TopicPartition};
+use corelog_remote::cluster::ClusterObject;
+use corelog_remote::keys;
+use corelog_remote::manifest::{Claim, Purpose, RemoteLog, RemoteManifest};
 
 use super::bucket::Bucket;
 use super::context::{Context, all};

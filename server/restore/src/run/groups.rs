@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use corelog_client::nonblocking::Target;
-use corelog_core::group::name::partition_of;
-use corelog_core::group::record::{Committed, OffsetKey};
-use corelog_core::metadata::Image;
-use corelog_core::metadata::name::{SHARE_GROUP_STATE, is_internal};
-use corelog_core::remote::object::Outcome;
-use corelog_core::share::ShareKey;
-use corelog_core::share::state::record::Progress;
+use corelog_coordinator::group::name::partition_of;
+use corelog_coordinator::group::record::{Committed, OffsetKey};
+use corelog_coordinator::share::ShareKey;
+use corelog_coordinator::share::state::record::Progress;
+use corelog_metadata::metadata::Image;
+use corelog_metadata::metadata::name::{SHARE_GROUP_STATE, is_internal};
+use corelog_remote::object::Outcome;
 use corelog_wire::messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterSharePartition, AlterShareTopic,
 };

@@ -1,8 +1,8 @@
 //! Keeps the report in the store, so that a resumed restore still names every loss and change.
 //! No decision depends on the journal.
 
-use corelog_core::remote::keys::{self, RESTORE};
-use corelog_core::tiered;
+use corelog_metadata::tiered;
+use corelog_remote::keys::{self, RESTORE};
 use serde::{Deserialize, Serialize};
 
 use super::bucket::Bucket;

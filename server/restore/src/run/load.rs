@@ -1,13 +1,13 @@
 //! Copies backups into their logs. A log's end is the position, so nothing is appended twice.
 
 use bytes::Bytes;
+use corelog_base::id::Offset;
 use corelog_client::failure::refusal;
 use corelog_client::nonblocking::{LATEST, Target};
-use corelog_core::id::Offset;
-use corelog_core::metadata::record::BrokerId;
-use corelog_core::mirror::{NAME, RESTORE, mirror_of};
-use corelog_core::remote::object::Outcome;
+use corelog_metadata::metadata::record::BrokerId;
+use corelog_metadata::mirror::{NAME, RESTORE, mirror_of};
 use corelog_mirror::batches::{Run, fill};
+use corelog_remote::object::Outcome;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_records::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,

@@ -1,13 +1,13 @@
 //! The restore's changes of this cluster's metadata.
 
+use corelog_base::id::TopicId;
 use corelog_client::nonblocking::{LATEST, Target};
-use corelog_core::id::TopicId;
-use corelog_core::metadata::record::ConfigResource;
-use corelog_core::metadata::tiering::{RestoredTopic, TieringCommand};
-use corelog_core::metadata::{Image, Record, Topic};
-use corelog_core::mirror::{NAME, RESTORE, mirror_of};
-use corelog_core::tiered::grace::Grace;
-use corelog_core::tiered::{self, RESTORING};
+use corelog_metadata::metadata::record::ConfigResource;
+use corelog_metadata::metadata::tiering::{RestoredTopic, TieringCommand};
+use corelog_metadata::metadata::{Image, Record, Topic};
+use corelog_metadata::mirror::{NAME, RESTORE, mirror_of};
+use corelog_metadata::tiered::grace::Grace;
+use corelog_metadata::tiered::{self, RESTORING};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
 use corelog_wire::uuid::Uuid;

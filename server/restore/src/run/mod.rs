@@ -14,9 +14,9 @@ mod survey;
 use std::sync::Arc;
 use std::time::Duration;
 
-use corelog_core::metadata::Record;
-use corelog_core::remote::cluster::ClusterObject;
-use corelog_core::tiered;
+use corelog_metadata::metadata::Record;
+use corelog_metadata::tiered;
+use corelog_remote::cluster::ClusterObject;
 use tokio::sync::watch;
 use tokio::time::sleep;
 

@@ -3,11 +3,11 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use corelog_core::id::{Offset, TopicPartition};
-use corelog_core::remote::manifest::{ObjectRef, RemoteLog};
-use corelog_core::remote::object::{self, EndState, Outcome};
-use corelog_core::remote::store::{Excess, Operation};
-use corelog_core::remote::{Malformed, keys, page};
+use corelog_base::id::{Offset, TopicPartition};
+use corelog_remote::manifest::{ObjectRef, RemoteLog};
+use corelog_remote::object::{self, EndState, Outcome};
+use corelog_remote::store::{Excess, Operation};
+use corelog_remote::{Malformed, keys, page};
 
 use super::bucket::Bucket;
 use super::context::{Context, MEMORY_BYTES, all};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_client::nonblocking::Target;
-use corelog_core::metadata::record::BrokerId;
+use corelog_metadata::metadata::record::BrokerId;
 use corelog_wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use corelog_wire::text::Str;
 

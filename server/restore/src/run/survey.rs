@@ -1,15 +1,15 @@
 //! Reads the metadata and the manifests in the store.
 
 use bytes::Bytes;
-use corelog_core::id::{PartitionIndex, Timestamp, TopicId, TopicPartition};
-use corelog_core::metadata::{Image, snapshot};
-use corelog_core::record::BatchHeader;
-use corelog_core::remote::Malformed;
-use corelog_core::remote::cluster::{ClusterObject, Revision, SnapshotRef, TopicObject};
-use corelog_core::remote::keys::{self, Key};
-use corelog_core::remote::manifest::{RemoteLog, RemoteManifest};
-use corelog_core::remote::store::Operation;
-use corelog_core::tiered;
+use corelog_base::id::{PartitionIndex, Timestamp, TopicId, TopicPartition};
+use corelog_base::record::BatchHeader;
+use corelog_metadata::metadata::{Image, snapshot};
+use corelog_metadata::tiered;
+use corelog_remote::Malformed;
+use corelog_remote::cluster::{ClusterObject, Revision, SnapshotRef, TopicObject};
+use corelog_remote::keys::{self, Key};
+use corelog_remote::manifest::{RemoteLog, RemoteManifest};
+use corelog_remote::store::Operation;
 
 use super::bucket::Bucket;
 use super::context::{Context, all};

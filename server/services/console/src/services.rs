@@ -7,8 +7,8 @@ use axum::body::{Body, to_bytes};
 use axum::http::{Request, Response};
 use bytes::Bytes;
 use corelog_client::nonblocking::Caller;
-use corelog_core::acl::Operation;
 use corelog_http_listener::{Right, Tenant};
+use corelog_metadata::acl::Operation;
 use tokio::runtime::Handle;
 use tower_service::Service;
 

@@ -1,7 +1,7 @@
 //! The broker's authorizer and audit log, for resources that no Kafka request names.
 
 use corelog_client::nonblocking::Caller;
-use corelog_core::acl::Operation;
+use corelog_metadata::acl::Operation;
 use futures_util::future::BoxFuture;
 
 use crate::error::ApiError;

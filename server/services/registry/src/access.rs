@@ -2,9 +2,9 @@
 
 use corelog_client::nonblocking::Caller;
 use corelog_client::shell;
-use corelog_core::acl::{Operation, WILDCARD};
-use corelog_core::metadata::name as topic_name;
 use corelog_http_listener::{Right, Rights};
+use corelog_metadata::acl::{Operation, WILDCARD};
+use corelog_metadata::metadata::name as topic_name;
 
 use crate::error::{Code, Result};
 use crate::subject;

@@ -3,8 +3,8 @@
 use std::pin::Pin;
 use std::time::Duration;
 
+use corelog_base::finding::Finding;
 use corelog_client::nonblocking::Caller;
-use corelog_core::finding::Finding;
 
 /// The broker's quotas and its status.
 pub trait Broker: Send + Sync + 'static {

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use corelog_client::nonblocking::{Caller, Client};
-use corelog_core::acl::Operation;
 use corelog_http_listener::{ApiError, Rights, compute};
+use corelog_metadata::acl::Operation;
 use corelog_schema::framing::SchemaId;
 use corelog_schema::{Format, Schema};
 

@@ -1,6 +1,6 @@
 //! How much the registry may hold, and how users and subjects share that room.
 
-use corelog_core::finding::Finding;
+use corelog_base::finding::Finding;
 
 use crate::error::{Code, Result};
 use crate::record::{Key, Raw};

@@ -4,8 +4,8 @@
 //! expect a denial for each record.
 
 use axum::body::HttpBody;
-use corelog_core::acl::Operation;
 use corelog_http_listener::{ApiError, Charged, FREE_BYTES, Right, read_body};
+use corelog_metadata::acl::Operation;
 
 use crate::call::Call;
 use crate::error::{self, Result, brief};

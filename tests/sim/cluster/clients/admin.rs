@@ -8,7 +8,7 @@ use corelog_core::io::peer::Envelope;
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::metadata::image::PINNED_CORES;
 use corelog_core::metadata::record::BrokerId;
-use corelog_core::quorum::settings::DRAINED_NODES;
+use corelog_core::settings::controller::DRAINED_NODES;
 
 use super::{Client, Context};
 use crate::sim::cluster::controller::Admin;

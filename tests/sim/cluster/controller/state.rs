@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use corelog_core::id::{BrokerEpoch, LeaderEpoch, Offset, TopicId, TopicPartition};
 use corelog_core::io::peer::Register;
 use corelog_core::metadata::record::{BrokerId, DirectoryId, LeaderRecovery};
-use corelog_core::quorum::settings::DRAINED_NODES;
+use corelog_core::settings::controller::DRAINED_NODES;
 
 use crate::sim::cluster::plan::TopicPlan;
 

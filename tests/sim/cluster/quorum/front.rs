@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use corelog_core::id::{self, TopicId, TopicPartition};
-use corelog_core::io::cluster::{CORELOG_VERSION, TIERING_LEVEL};
 use corelog_core::io::peer::{
     Heartbeat, PeerError, PeerFailure, PeerRequest, PeerResponse, QuorumLeader, Register,
     SnapshotFetch,
@@ -23,6 +22,7 @@ use corelog_core::quorum::request::{
     BrokerRegistration, ControllerError, Election, Leader, Reassignments, Refused, Request,
     Response,
 };
+use corelog_core::settings::cluster::{CORELOG_VERSION, TIERING_LEVEL};
 
 use super::{Due, Output, Quorum};
 use crate::sim::cluster::Path;

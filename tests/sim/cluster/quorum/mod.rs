@@ -22,8 +22,8 @@ use corelog_core::quorum::io::{Effect, Event, Reachability};
 use corelog_core::quorum::notice::{BrokerNotice, ControllerNotice, PartitionNotice};
 use corelog_core::quorum::partitions::ELR_VERSION;
 use corelog_core::quorum::request::Leader;
-use corelog_core::quorum::settings::ControllerSettings;
 use corelog_core::quorum::voters::{Voter, VoterId, VoterSet};
+use corelog_core::settings::controller::ControllerSettings;
 
 pub(super) use self::faults::QuorumFault;
 use self::front::Open;

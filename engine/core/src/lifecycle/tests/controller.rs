@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use crate::id::{BrokerEpoch, Instant, PartitionIndex, TopicId, TopicPartition};
-use crate::io::cluster::ClusterSettings;
 use crate::io::lifecycle::MembershipSetup;
 use crate::io::peer::{
     Heartbeat, HeartbeatReply, PeerError, PeerFailure, PeerRequest, PeerResponse, Register,
@@ -12,6 +11,7 @@ use crate::metadata::image::{Address, METADATA_VERSION, RegisteredBroker};
 use crate::metadata::record::{Broker, BrokerId, DirectoryId, PartitionChange, PartitionRecord};
 use crate::metadata::registration::{Registration, RunState, StoredRegistration};
 use crate::metadata::{Image, Record, first_state};
+use crate::settings::cluster::ClusterSettings;
 
 /// The broker under test.
 pub(crate) const ME: BrokerId = BrokerId(1);

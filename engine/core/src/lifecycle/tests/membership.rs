@@ -6,7 +6,6 @@ use super::controller::{
     Controller, DIRECTORY, INCARNATION, ME, SESSION_MS, address, first_start, settings,
 };
 use crate::id::{BrokerEpoch, Instant, Offset};
-use crate::io::cluster::{CORELOG_VERSION, ClusterSettings};
 use crate::io::event::{Failure, Outcome};
 use crate::io::lifecycle::{ClusterFailure, MembershipSetup, UnsupportedFeature};
 use crate::io::message::Message;
@@ -18,6 +17,7 @@ use crate::lifecycle::{Action, Step};
 use crate::metadata::Image;
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::metadata::registration::{RunState, StoredRegistration};
+use crate::settings::cluster::{CORELOG_VERSION, ClusterSettings};
 
 /// The machine, its controller and its file. Requests and writes take no time.
 struct Run {

@@ -18,7 +18,7 @@ use crate::metadata::{Image, Record, alter, clear_elr};
 use crate::quorum::admin::adoption::new_epochs;
 use crate::quorum::draft::Draft;
 use crate::quorum::partitions::{ELR_VERSION, has_elr};
-use crate::quorum::settings::{DRAINED_NODES, MIN_ISR};
+use crate::settings::controller::{DRAINED_NODES, MIN_ISR};
 
 /// The records, and the result of each alteration.
 pub(super) fn decide(

@@ -11,7 +11,7 @@ use crate::metadata::registration::cluster_features;
 use crate::metadata::{Image, Record, clear_elr, features};
 use crate::quorum::draft::Draft;
 use crate::quorum::partitions::ELR_VERSION;
-use crate::quorum::settings::{KRAFT_LEVEL, MIN_ISR};
+use crate::settings::controller::{KRAFT_LEVEL, MIN_ISR};
 
 /// The other controllers, each with the features that it has reported for this decision; `None`
 /// for a silent voter. Registrations would not do: a controller registers only when it leads, and

@@ -1,13 +1,13 @@
 //! The brokers' commands for tiered storage in a cluster, which takes a store only when all its
 //! nodes can use one.
 
-use crate::io::cluster::{check_tiering, knows_tiering};
 use crate::metadata::placer::Placer;
 use crate::metadata::tiering::{self, TieringCommand};
 use crate::metadata::{Image, Record};
 use crate::quorum::admin::configs::clear_elrs;
 use crate::quorum::admin::features::VoterFeatures;
 use crate::quorum::partitions::ELR_VERSION;
+use crate::settings::cluster::{check_tiering, knows_tiering};
 use crate::tiered;
 
 pub(super) fn decide(

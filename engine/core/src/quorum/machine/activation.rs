@@ -9,8 +9,8 @@ use crate::quorum::draft::Draft;
 use crate::quorum::notice::ControllerNotice;
 use crate::quorum::partitions::{self, Departure, ELR_VERSION};
 use crate::quorum::records;
-use crate::quorum::settings::MIN_ISR;
 use crate::quorum::voters::Voter;
+use crate::settings::controller::MIN_ISR;
 
 pub(super) fn decide(draft: &mut Draft<'_>, own: &Voter, incarnation: [u8; 16]) {
     let mut protocols = draft.settings().security_protocols.clone();

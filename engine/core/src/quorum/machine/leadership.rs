@@ -28,8 +28,8 @@ use crate::quorum::fitness::FitnessTracker;
 use crate::quorum::io::ConnectionId;
 use crate::quorum::notice::ControllerNotice;
 use crate::quorum::request::{ControllerError, Refused, ReplicaProgress, Request};
-use crate::quorum::settings::ControllerSettings;
 use crate::quorum::{admin, control, partitions, records};
+use crate::settings::controller::ControllerSettings;
 use newcomers::Newcomers;
 use voters::Change;
 

@@ -12,8 +12,8 @@ use crate::io::peer::{MetadataFetch, MetadataFetched, PeerError, SnapshotFetch, 
 use crate::log::EpochEnd;
 use crate::metadata::Image;
 use crate::metadata::snapshot::Snapshot;
-use crate::quorum::settings::ControllerSettings;
 use crate::record::BatchHeader;
+use crate::settings::controller::ControllerSettings;
 
 /// Bytes of one response, whatever the request allows.
 const MAX_RESPONSE_BYTES: usize = 8 << 20;

@@ -15,8 +15,8 @@ use crate::quorum::io::Effect;
 use crate::quorum::notice::ControllerNotice;
 use crate::quorum::partitions::Shrinks;
 use crate::quorum::request::{ControllerCounters, Leader, Refused, Request, Response};
-use crate::quorum::settings::ControllerSettings;
 use crate::quorum::voters::{Voter, VoterSet};
+use crate::settings::controller::ControllerSettings;
 
 /// The state that outlasts a leadership.
 #[derive(Debug)]

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use crate::id::{BrokerEpoch, TopicId};
-use crate::io::cluster::{knows_mirrors, knows_tiering};
 use crate::io::notice::lifecycle::Return;
 use crate::io::peer::PeerError;
 use crate::metadata::Image;
@@ -15,7 +14,8 @@ use crate::quorum::notice::{BrokerNotice, ControllerNotice};
 use crate::quorum::partitions::{self, Departure};
 use crate::quorum::records;
 use crate::quorum::request::{BrokerRegistration, ControllerError, Refused};
-use crate::quorum::settings::{CORELOG_VERSION, KRAFT_LEVEL};
+use crate::settings::cluster::{knows_mirrors, knows_tiering};
+use crate::settings::controller::{CORELOG_VERSION, KRAFT_LEVEL};
 use crate::tiered;
 
 /// Registered brokers, fenced or not.

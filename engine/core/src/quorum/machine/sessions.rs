@@ -8,7 +8,7 @@ use crate::metadata::Image;
 use crate::metadata::image::RegisteredBroker;
 use crate::metadata::record::BrokerId;
 use crate::quorum::io::ConnectionId;
-use crate::quorum::settings::{CORELOG_VERSION, ControllerSettings};
+use crate::settings::controller::{CORELOG_VERSION, ControllerSettings};
 
 /// Milliseconds after which a broker that applies no metadata is a finding.
 const STALLED_MS: u64 = 30_000;

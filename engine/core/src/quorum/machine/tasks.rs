@@ -7,7 +7,7 @@ use crate::id::Instant;
 use crate::metadata::record::BrokerId;
 use crate::metadata::{Image, Record};
 use crate::quorum::partitions::drained_nodes;
-use crate::quorum::settings::{ControllerSettings, UNCLEAN_ELECTION};
+use crate::settings::controller::{ControllerSettings, UNCLEAN_ELECTION};
 
 /// A periodic task of the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -6,7 +6,7 @@ use crate::metadata::Image;
 use crate::metadata::image::RegisteredBroker;
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::placement::{MIGRATING, UNASSIGNED};
-use crate::quorum::settings::DRAINED_NODES;
+use crate::settings::controller::DRAINED_NODES;
 
 /// Kafka's reserved id for a replica in an unknown offline directory.
 const LOST: DirectoryId = DirectoryId(2u128.to_be_bytes());

@@ -4,7 +4,6 @@
 //! without knowing. If at most one node's files are wrong, the better of two such logs is complete.
 
 use crate::id::{BrokerEpoch, LeaderEpoch, TopicPartition};
-use crate::io::cluster::reports_log_ends;
 use crate::io::log_end::LogEnd;
 use crate::metadata::holds;
 use crate::metadata::record::BrokerId;
@@ -16,6 +15,7 @@ use crate::quorum::partitions::builder::Target;
 use crate::quorum::partitions::has_elr;
 use crate::quorum::partitions::planner::{Partition, Plan, Planner};
 use crate::quorum::partitions::writer::write_all;
+use crate::settings::cluster::reports_log_ends;
 
 /// The reports about one partition.
 #[derive(Debug, Default)]

@@ -12,7 +12,7 @@ use crate::quorum::partitions::brokers::is_online;
 use crate::quorum::partitions::builder::Target;
 use crate::quorum::partitions::planner::{Partition, Planner};
 use crate::quorum::partitions::writer::write;
-use crate::quorum::settings::MIN_ISR;
+use crate::settings::controller::MIN_ISR;
 
 /// One partition of AlterPartition.
 ///

@@ -12,7 +12,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::id::{PartitionIndex, TopicPartition};
-use crate::io::cluster::reports_log_ends;
 use crate::io::peer::PeerError;
 use crate::metadata::image::{Configs, PartitionState, RegisteredBroker};
 use crate::metadata::record::BrokerId;
@@ -27,7 +26,8 @@ use crate::quorum::partitions::builder::{
     Built, ChangeBuilder, ElectionKind, Leadership, Target, without,
 };
 use crate::quorum::request::{ControllerError, Refused};
-use crate::quorum::settings::{ControllerSettings, MIN_ISR, UNCLEAN_ELECTION};
+use crate::settings::cluster::reports_log_ends;
+use crate::settings::controller::{ControllerSettings, MIN_ISR, UNCLEAN_ELECTION};
 
 /// Whether the cluster has eligible leader replicas.
 #[must_use]

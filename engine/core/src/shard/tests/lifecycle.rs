@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use super::{Disk, World, append};
 use crate::id::{Instant, LeaderEpoch, Now, Offset, ShardId, Ticket, Timestamp, TopicPartition};
-use crate::io::cluster::CORELOG_VERSION;
 use crate::io::effect::{Effects, FileAction};
 use crate::io::event::{Adopted, Event, Failure, Outcome};
 use crate::io::lifecycle::{ClusterFailure, MembershipSetup};
@@ -21,6 +20,7 @@ use crate::metadata::batch;
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::placement::{UNASSIGNED, offline_id, owner};
 use crate::replica::Role;
+use crate::settings::cluster::CORELOG_VERSION;
 use crate::shard::Shard;
 use crate::shard::registration::Standing;
 

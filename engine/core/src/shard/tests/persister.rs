@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use crate::coordinate::Persister;
 use crate::id::{BrokerEpoch, CallId, Instant, LeaderEpoch, Now, Offset, ShardId};
-use crate::io::cluster::ClusterSettings;
 use crate::io::context::{Context, Names};
 use crate::io::effect::Effects;
 use crate::io::handover::Detours;
@@ -16,6 +15,7 @@ use crate::metadata::Record;
 use crate::metadata::name::SHARE_GROUP_STATE;
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::placement::Placement;
+use crate::settings::cluster::ClusterSettings;
 use crate::share::ShareKey;
 use crate::share::state::{Reply, Request, StateError};
 

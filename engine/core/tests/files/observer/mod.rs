@@ -8,7 +8,6 @@ mod snapshots;
 use std::sync::Arc;
 
 use corelog_core::id::{BrokerEpoch, LeaderEpoch, PartitionIndex, ShardId, TopicId};
-use corelog_core::io::cluster::ClusterSettings;
 use corelog_core::io::effect::Notice;
 use corelog_core::io::event::Event;
 use corelog_core::io::message::Message;
@@ -20,6 +19,7 @@ use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::{
     BrokerId, LeaderRecovery, PartitionChange, PartitionRecord, ReplicaChange,
 };
+use corelog_core::settings::cluster::ClusterSettings;
 use corelog_core::shard::observer::ObserverStatus;
 
 use super::broker::{Broker, TOPIC, index_of};

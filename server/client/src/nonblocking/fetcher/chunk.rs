@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
-use corelog_core::record::{self, BatchHeader, Codec, FrameError};
+use corelog_base::record::{self, BatchHeader, Codec, FrameError};
 use corelog_wire::messages::fetch::AbortedTransaction;
 
 use crate::fetch::unread;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use corelog_core::group::embedded::Named;
+use corelog_coordinator::group::embedded::Named;
 
 /// A member as the leader sees it.
 #[derive(Debug)]

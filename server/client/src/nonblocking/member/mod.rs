@@ -10,7 +10,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use corelog_core::group::embedded::{self, Named};
+use corelog_coordinator::group::embedded::{self, Named};
 use corelog_wire::api::Request;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::heartbeat::HeartbeatRequest;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use corelog_core::id::Timestamp;
-use corelog_core::record::NewRecord;
+use corelog_base::id::Timestamp;
+use corelog_base::record::NewRecord;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::produce::PartitionProduceResponse;
 

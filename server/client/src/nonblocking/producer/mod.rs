@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use corelog_core::id::{ProducerEpoch, ProducerId};
-use corelog_core::record::Codec;
+use corelog_base::id::{ProducerEpoch, ProducerId};
+use corelog_base::record::Codec;
 use corelog_security::clock::now_ms;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};

@@ -5,9 +5,9 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use bytes::Bytes;
-use corelog_core::id::{LeaderEpoch, Offset};
-use corelog_core::record::BatchHeader;
-use corelog_core::record::batch::stamp;
+use corelog_base::id::{LeaderEpoch, Offset};
+use corelog_base::record::BatchHeader;
+use corelog_base::record::batch::stamp;
 use corelog_wire::api::{ApiKey, Message, Response};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::header::{RequestHeader, encode_response};

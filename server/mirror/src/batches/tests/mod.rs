@@ -6,11 +6,10 @@ use std::io::Write;
 use std::ops::Range;
 
 use bytes::Bytes;
-use corelog_core::cleaner::is_placeholder;
-use corelog_core::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
-use corelog_core::record::TransactionEnd::{self, Aborted, Committed};
-use corelog_core::record::retain::retain;
-use corelog_core::record::{
+use corelog_base::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
+use corelog_base::record::TransactionEnd::{self, Aborted, Committed};
+use corelog_base::record::retain::{is_placeholder, retain};
+use corelog_base::record::{
     BatchBuilder, BatchHeader, Codec, Marker, NewRecord, Sequence, recompress, split,
 };
 

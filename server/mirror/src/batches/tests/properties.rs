@@ -1,9 +1,9 @@
 //! What holds for any response. The mutation test and the fuzz target share this file.
 
 use bytes::Bytes;
-use corelog_core::id::Timestamp;
-use corelog_core::record::batch::crc_matches;
-use corelog_core::record::split;
+use corelog_base::id::Timestamp;
+use corelog_base::record::batch::crc_matches;
+use corelog_base::record::split;
 
 use super::{Comparison, Malformed, Run, compare, prepare};
 

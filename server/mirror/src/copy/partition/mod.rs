@@ -9,8 +9,8 @@ mod health;
 mod tests;
 
 use bytes::Bytes;
-use corelog_core::id::Timestamp;
-use corelog_core::record::BatchHeader;
+use corelog_base::id::Timestamp;
+use corelog_base::record::BatchHeader;
 use corelog_wire::error_code::ErrorCode;
 
 pub(super) use self::facts::{Checkpoint, Contact, Located, Marks, Want};

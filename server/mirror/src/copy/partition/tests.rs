@@ -6,10 +6,10 @@
 
 use std::sync::LazyLock;
 
-use corelog_core::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
-use corelog_core::record::batch::stamp;
-use corelog_core::record::retain::put_empty;
-use corelog_core::record::{
+use corelog_base::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
+use corelog_base::record::batch::stamp;
+use corelog_base::record::retain::put_empty;
+use corelog_base::record::{
     BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd, split,
 };
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_config::mirror::FAILOVERS;
 use corelog_config::topic::accepts;
-use corelog_core::mirror::SOURCE;
+use corelog_metadata::mirror::SOURCE;
 
 use crate::copy::needs_config;
 

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use corelog_client::nonblocking::Broker;
 use corelog_client::shell;
 use corelog_config::mirror::Mirror;
-use corelog_core::metadata::name;
-use corelog_core::mirror::{NAME, SEALED, SEALED_ENDS, SOURCE, Seal};
+use corelog_metadata::metadata::name;
+use corelog_metadata::mirror::{NAME, SEALED, SEALED_ENDS, SOURCE, Seal};
 use corelog_wire::messages::metadata::MetadataResponse;
 use corelog_wire::uuid::Uuid;
 

@@ -9,8 +9,8 @@ use axum::http::header::{ACCEPT, ALLOW, CONTENT_TYPE};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use corelog_client::nonblocking::Caller;
-use corelog_core::acl::Operation;
 use corelog_http_listener::{ApiError, Charged, LogGate, charged_body, read_body};
+use corelog_metadata::acl::Operation;
 use serde_json::json;
 
 use super::call::Call;

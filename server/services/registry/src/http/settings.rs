@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use corelog_core::acl::Operation;
 use corelog_http_listener::ApiError;
+use corelog_metadata::acl::Operation;
 use serde_json::{Value, json};
 
 use super::call::Call;

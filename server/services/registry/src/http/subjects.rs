@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use corelog_core::acl::Operation;
+use corelog_metadata::acl::Operation;
 use serde_json::json;
 
 use super::call::Call;

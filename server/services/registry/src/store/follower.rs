@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Once};
 use std::time::{Duration, Instant};
 
+use corelog_base::finding::Finding;
 use corelog_client::nonblocking::{Client, Dedicated, EARLIEST, LATEST};
-use corelog_core::finding::Finding;
 use corelog_http_listener::{ApiError, LogGate};
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};

@@ -2,8 +2,8 @@
 
 use std::collections::HashSet;
 
+use corelog_base::record::Record;
 use corelog_client::nonblocking::{Client, EARLIEST};
-use corelog_core::record::Record;
 use corelog_http_listener::LogGate;
 
 use super::{Position, TOPIC, log};

@@ -4,10 +4,10 @@
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
+use corelog_base::id::{Offset, Timestamp};
+use corelog_base::record::retain::is_placeholder;
+use corelog_base::record::{self, BatchBuilder, Codec, NewRecord, Record, Records};
 use corelog_client::nonblocking::{Client, Target};
-use corelog_core::cleaner::is_placeholder;
-use corelog_core::id::{Offset, Timestamp};
-use corelog_core::record::{self, BatchBuilder, Codec, NewRecord, Record, Records};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
 use corelog_wire::messages::produce::{

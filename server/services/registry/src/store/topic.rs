@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use corelog_client::nonblocking::{Client, Target};
-use corelog_core::mirror::{self, Seal};
 use corelog_http_listener::ApiError;
+use corelog_metadata::mirror::{self, Seal};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::create_topics::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, CreateTopicsResponse,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use corelog_client::ClientError;
 use corelog_client::nonblocking::{Client, Error, Target};
-use corelog_core::group::embedded;
+use corelog_coordinator::group::embedded;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::consumer_group_describe::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribedConsumerGroup,

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use corelog_client::nonblocking::{Client, LATEST, Target};
-use corelog_core::metadata::name;
 use corelog_http_listener::ApiError;
+use corelog_metadata::metadata::name;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponsePartition,

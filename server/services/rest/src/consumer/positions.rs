@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use corelog_client::nonblocking::member::Generation;
-use corelog_core::group::embedded::Named;
+use corelog_coordinator::group::embedded::Named;
 use corelog_http_listener::ApiError;
 
 use crate::admin::offsets::{Offsets, Partition};

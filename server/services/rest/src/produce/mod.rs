@@ -7,8 +7,8 @@ pub(crate) mod splitter;
 
 use bytes::Bytes;
 use corelog_client::nonblocking::{Client, Error, Produced, ProducerRecord};
-use corelog_core::metadata::name;
 use corelog_http_listener::ApiError;
+use corelog_metadata::metadata::name;
 
 use crate::error::{self, Result, from_client};
 use crate::limits;

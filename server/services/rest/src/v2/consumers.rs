@@ -8,9 +8,9 @@ use std::time::Duration;
 use axum::http::{Method, StatusCode};
 use corelog_client::nonblocking::member::Subscription;
 use corelog_client::nonblocking::{EARLIEST, LATEST};
-use corelog_core::group::pattern;
-use corelog_core::metadata::name;
+use corelog_coordinator::group::pattern;
 use corelog_http_listener::{ApiError, compute};
+use corelog_metadata::metadata::name;
 use serde::Deserialize;
 use tokio::time::Instant;
 

@@ -3,7 +3,7 @@
 use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use corelog_client::nonblocking::Target;
-use corelog_core::acl::{ANY, Operation, PatternFilter, PatternType, Permission, ResourceType};
+use corelog_metadata::acl::{ANY, Operation, PatternFilter, PatternType, Permission, ResourceType};
 use corelog_wire::messages::acls::{
     AclCreation, CreateAclsRequest, DeleteAclsFilter, DeleteAclsRequest, DescribeAclsRequest,
 };

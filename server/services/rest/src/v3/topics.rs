@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use axum::http::StatusCode;
 use corelog_client::nonblocking::Target;
-use corelog_core::acl::Operation;
-use corelog_core::metadata::name;
 use corelog_http_listener::ApiError;
+use corelog_metadata::acl::Operation;
+use corelog_metadata::metadata::name;
 use corelog_wire::messages::create_partitions::{CreatePartitionsRequest, CreatePartitionsTopic};
 use corelog_wire::messages::create_topics::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,

@@ -7,8 +7,8 @@ use crate::metadata::refusal::AlterRefusal;
 use crate::metadata::{Image, Record};
 use crate::mirror::{ADOPTED, NAME};
 use crate::quorum::partitions::ELR_VERSION;
-use crate::quorum::settings::DRAINED_NODES;
-use crate::quorum::settings::MIN_ISR;
+use crate::settings::controller::DRAINED_NODES;
+use crate::settings::controller::MIN_ISR;
 
 const ALL: Configured = Configured::Broker(None);
 const ONE: Configured = Configured::Broker(Some(BrokerId(1)));

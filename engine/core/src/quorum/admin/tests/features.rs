@@ -9,8 +9,8 @@ use crate::quorum::admin::{enable_elr, features};
 use crate::quorum::draft::Draft;
 use crate::quorum::partitions::ELR_VERSION;
 use crate::quorum::records::feature_level;
-use crate::quorum::settings::CORELOG_VERSION;
-use crate::quorum::settings::MIN_ISR;
+use crate::settings::controller::CORELOG_VERSION;
+use crate::settings::controller::MIN_ISR;
 
 fn update(updates: &[(&str, i16, bool)]) -> Command {
     let update = |&(name, level, is_downgrade): &(&str, i16, bool)| FeatureUpdate {

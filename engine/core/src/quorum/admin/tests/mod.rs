@@ -21,7 +21,7 @@ use crate::metadata::record::{
 use crate::metadata::{Controller, Image, Record, Refusal, first_state};
 use crate::quorum::admin::{controller_features, decide};
 use crate::quorum::draft::Draft;
-use crate::quorum::settings::{ControllerSettings, DRAINED_NODES};
+use crate::settings::controller::{ControllerSettings, DRAINED_NODES};
 
 type Pairs<'a> = &'a [(&'a str, &'a str)];
 type Levels = Vec<(&'static str, RangeInclusive<i16>)>;

@@ -1,8 +1,8 @@
 //! Elections by the reported logs, and the registration of a cloned disk.
 
 use super::*;
-use crate::io::cluster::LOG_ENDS_LEVEL;
 use crate::io::log_end::LogEnd;
+use crate::settings::cluster::LOG_ENDS_LEVEL;
 
 const TIMEOUT_MS: u64 = 5_000;
 

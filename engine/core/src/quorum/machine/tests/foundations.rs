@@ -7,8 +7,8 @@ use crate::metadata::registration::{RegisterBroker, Registration};
 use crate::metadata::replay::{Input, Replay};
 use crate::metadata::{Controller, Delta, Record, batch};
 use crate::quorum::partitions::ELR_VERSION;
-use crate::quorum::settings::MIN_ISR;
 use crate::record::batch::split;
+use crate::settings::controller::MIN_ISR;
 
 fn min_isr(image: &Image, of: Option<BrokerId>) -> Option<String> {
     image.broker_configs(of).get(MIN_ISR).cloned()

@@ -5,8 +5,8 @@ use crate::io::peer::IsrChange;
 use crate::metadata::batch;
 use crate::metadata::record::LeaderRecovery;
 use crate::quorum::machine::pipeline::FULL_BATCHES;
-use crate::quorum::settings::DRAINED_NODES;
 use crate::record::Records;
+use crate::settings::controller::DRAINED_NODES;
 
 /// Puts a broker back into the ISR of [`PARTITION`].
 fn rejoin(rig: &mut Rig, id: i32) {

@@ -37,8 +37,8 @@ use crate::quorum::io::{ConnectionId, Effect, Event};
 use crate::quorum::request::{
     BrokerRegistration, ControllerError, ControllerStatus, Leader, Refused, Request, Response,
 };
-use crate::quorum::settings::{CORELOG_VERSION, ControllerSettings};
 use crate::quorum::voters::{Voter, VoterId, VoterSet};
+use crate::settings::controller::{CORELOG_VERSION, ControllerSettings};
 
 /// The first partition of the first topic.
 const PARTITION: TopicPartition =

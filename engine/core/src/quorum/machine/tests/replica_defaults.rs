@@ -3,7 +3,7 @@
 use super::*;
 use crate::metadata::replica_defaults::DEFAULT_MIN_ISR;
 use crate::quorum::request::Reassignments;
-use crate::quorum::settings::MIN_ISR;
+use crate::settings::controller::MIN_ISR;
 
 fn unset() -> ControllerSettings {
     ControllerSettings { min_insync_replicas: None, ..settings() }

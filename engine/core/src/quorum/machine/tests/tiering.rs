@@ -1,9 +1,9 @@
 //! Tiered storage and brokers of earlier releases.
 
 use super::*;
-use crate::io::cluster::TIERING_LEVEL;
 use crate::metadata::image::Features;
 use crate::metadata::tiering::{RestoredTopic, TieringCommand};
+use crate::settings::cluster::TIERING_LEVEL;
 use crate::tiered;
 
 fn of_level(id: i32, level: i16) -> BrokerRegistration {

@@ -3,7 +3,7 @@
 use super::*;
 use crate::quorum::records;
 use crate::quorum::request::{ReplicaProgress, VoterChange};
-use crate::quorum::settings::DRAINED_NODES;
+use crate::settings::controller::DRAINED_NODES;
 
 const TIMED_OUT: ControllerError = ControllerError::Peer(PeerError::RequestTimedOut);
 

@@ -21,7 +21,7 @@ use crate::metadata::{Image, Record};
 use crate::quorum::draft::Draft;
 use crate::quorum::notice::ControllerNotice;
 use crate::quorum::partitions::ELR_VERSION;
-use crate::quorum::settings::{ControllerSettings, DRAINED_NODES};
+use crate::settings::controller::{ControllerSettings, DRAINED_NODES};
 use crate::tiered;
 
 const TOPIC: TopicId = TopicId([7; 16]);

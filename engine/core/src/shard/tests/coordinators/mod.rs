@@ -9,7 +9,6 @@ use super::*;
 use crate::group::name::{Generation, MemberId};
 use crate::group::request::{self as group, CommitOffset, CommitRequest, GroupError, Within};
 use crate::id::{LeaderEpoch, ProducerEpoch, ProducerId};
-use crate::io::cluster::ClusterSettings;
 use crate::io::peer::{Channel, PeerError, PeerFailure, PeerRequest, PeerResponse, SendToPeer};
 use crate::io::request::{GroupCall, Reader};
 use crate::lifecycle::tests::controller::first_start;
@@ -22,6 +21,7 @@ use crate::metadata::registration::{Endpoint, Registration};
 use crate::metadata::{Delta, Image, first_state};
 use crate::producer::Decision;
 use crate::record::{Marker, Sequence, TransactionEnd};
+use crate::settings::cluster::ClusterSettings;
 use crate::transaction::state::TransactionalId;
 
 const STATE: TopicPartition = TopicPartition { topic: TopicId([8; 16]), index: PartitionIndex(0) };

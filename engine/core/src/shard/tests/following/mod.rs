@@ -15,7 +15,6 @@ use super::{Disk, World, append, partition};
 use crate::id::{
     BrokerEpoch, EffectId, Instant, LeaderEpoch, Offset, ShardId, Ticket, TopicPartition,
 };
-use crate::io::cluster::ClusterSettings;
 use crate::io::effect::Notice;
 use crate::io::event::Event;
 use crate::io::lifecycle::LifecycleMessage;
@@ -32,6 +31,7 @@ use crate::metadata::record::{
 use crate::metadata::registration::{Endpoint, Registration};
 use crate::metadata::{Delta, Image, Record, first_state};
 use crate::placement::owner;
+use crate::settings::cluster::ClusterSettings;
 use leader::{Leader, LeaderLog, Poll, header};
 
 const SHARD: ShardId = ShardId(1);

@@ -12,7 +12,6 @@ mod tiering;
 
 use super::*;
 use crate::id::{BrokerEpoch, LeaderEpoch};
-use crate::io::cluster::ClusterSettings;
 use crate::io::peer::{CommittedIsr, IsrChange};
 use crate::io::request::{Acks, Fetched, Lookup, LookupReader, Reader, Target};
 use crate::log::{Isolation, Offsets, Piece, ReadError};
@@ -23,6 +22,7 @@ use crate::metadata::registration::Registration;
 use crate::metadata::{Delta, Image, Record, first_state};
 use crate::placement::owner;
 use crate::record::batch::stamp;
+use crate::settings::cluster::ClusterSettings;
 
 const LAG_MS: u64 = 30_000;
 const ANY: Reader = Reader::AnyReplica { rack: None };

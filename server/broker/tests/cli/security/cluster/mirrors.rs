@@ -2,8 +2,8 @@
 
 use std::net::TcpListener;
 
-use corelog_core::io::cluster::{CORELOG_VERSION, MIRROR_LEVEL};
 use corelog_core::metadata::registration::cluster_features;
+use corelog_core::settings::cluster::{CORELOG_VERSION, MIRROR_LEVEL};
 use corelog_wire::messages::broker_registration::Feature;
 use corelog_wire::uuid::Uuid;
 

@@ -1,8 +1,8 @@
 //! What a fetcher makes of responses.
 
 use bytes::Bytes;
-use corelog_core::id::{Offset, ProducerEpoch, ProducerId};
-use corelog_core::record::{BatchBuilder, Codec, NewRecord, Sequence};
+use corelog_base::id::{Offset, ProducerEpoch, ProducerId};
+use corelog_base::record::{BatchBuilder, Codec, NewRecord, Sequence};
 use corelog_wire::messages::fetch::{AbortedTransaction, EpochEndOffset, FetchableTopicResponse};
 
 use super::*;

@@ -1,7 +1,7 @@
 //! What each outcome means for a batch and its records.
 
-use corelog_core::id::{ProducerEpoch, ProducerId};
-use corelog_core::record::Codec;
+use corelog_base::id::{ProducerEpoch, ProducerId};
+use corelog_base::record::Codec;
 use corelog_wire::messages::produce::BatchIndexAndErrorMessage;
 
 use super::*;

@@ -23,8 +23,8 @@ use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::{
     ControllerError, ControllerStatus, Leader, Refused, Request, Response,
 };
-use corelog_core::quorum::settings::ControllerSettings;
 use corelog_core::quorum::voters::{Voter, VoterId};
+use corelog_core::settings::controller::ControllerSettings;
 use corelog_security::principal::Principal;
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
