@@ -1,7 +1,9 @@
-//! The functions of OpenSSL for certificates that the `openssl` crate does not bind.
+//! The functions of OpenSSL for certificates and keystores that the `openssl` crate does not bind.
 
+mod password;
 mod validator;
 
+pub use password::{has_valid_mac, password_cipher};
 pub use validator::{Lists, Refusal, Validator, has_signed};
 
 /// Most functions of OpenSSL return 1 for success.

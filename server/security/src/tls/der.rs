@@ -2,8 +2,7 @@
 
 pub(super) const BOOLEAN: u8 = 0x01;
 pub(super) const INTEGER: u8 = 0x02;
-pub(super) const OCTET_STRING: u8 = 0x04;
-pub(super) const OID: u8 = 0x06;
+const OID: u8 = 0x06;
 pub(super) const SEQUENCE: u8 = 0x30;
 /// The explicit tag `[0]`.
 pub(super) const EXPLICIT: u8 = 0xa0;

@@ -13,6 +13,7 @@ mod hosts;
 mod identity;
 mod mapping;
 mod pem;
+mod pkcs12;
 mod protocols;
 mod reload;
 mod revocation;

@@ -7,13 +7,12 @@ use jks::common::{MAGIC, PRIVATE_KEY_TAG, TRUSTED_CERT_TAG, VERSION_01, WHITENER
 use jks::decoder::Decoder;
 use jks::{KeyStoreError, keyprotector};
 use openssl::pkey::{PKey, Private};
-use p12_keystore::Pkcs12Archive;
-use p12_keystore::error::Error as Pkcs12Error;
 use zeroize::Zeroizing;
 
 use super::certificate::Certificate;
-use super::der::{EXPLICIT, Element, INTEGER, OCTET_STRING, OID, SEQUENCE, encode};
+use super::der::{Element, INTEGER, SEQUENCE, encode};
 use super::pem;
+use super::pkcs12::{self, Entries, Fault};
 use super::source::{DEFAULT_TRUST, Source};
 use crate::properties::{Properties, SettingError};
 
@@ -130,27 +129,15 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// Keys for Java are mostly encrypted with PKCS12's own ciphers, which the library offers only
-    /// for an archive. So the key is put into one.
     fn add_encrypted_key(&mut self, key: &[u8]) -> Result<(), SettingError> {
-        const DATA: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01";
-        const SHROUDED_KEY: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x0c\x0a\x01\x02";
-        let typed = |oid: &[u8], value: &[u8]| {
-            encode(SEQUENCE, &[&encode(OID, &[oid]), &encode(EXPLICIT, &[value])])
-        };
-        let list = |item: &[u8]| typed(DATA, &encode(OCTET_STRING, &[&encode(SEQUENCE, &[item])]));
-        let content = list(&list(&typed(SHROUDED_KEY, key)));
-        let archive = encode(SEQUENCE, &[&encode(INTEGER, &[&[3]]), &content]);
         let (setting, password) = self.key_password();
-        match Pkcs12Archive::from_pkcs12(&archive, password) {
-            Ok(Pkcs12Archive { keys, .. }) if !keys.is_empty() => {
-                self.add_key(keys[0].key.as_der())
-            }
-            Err(Pkcs12Error::UnsupportedEncryptionScheme | Pkcs12Error::InvalidParameters) => {
+        match pkcs12::decrypt_key(key, password) {
+            Ok(key) => self.add_key(&key),
+            Err(Fault::Encryption) => {
                 let remedy = "convert it with `openssl pkcs8 -topk8 -v2 aes-256-cbc`";
                 Err(self.source.error("has a key with an unsupported encryption", remedy))
             }
-            _ => Err(self.wrong_password(setting)),
+            Err(_) => Err(self.wrong_password(setting)),
         }
     }
 
@@ -169,28 +156,40 @@ impl<'a> Reader<'a> {
 
     fn pkcs12(&mut self) -> Result<(), SettingError> {
         let password = self.properties.get(self.password).unwrap_or_default();
-        let archive = Pkcs12Archive::from_pkcs12(&self.source.bytes, password);
-        let archive = archive.map_err(|error| match error {
-            Pkcs12Error::MacError(_) => self.wrong_password(self.password),
-            Pkcs12Error::UnpadError | Pkcs12Error::Pkcs5Error(_) => self.source.error(
+        let entries = Entries::read(&self.source.bytes, password);
+        let entries = entries.map_err(|fault| self.pkcs12_error(fault))?;
+        // OpenSSL before 3.2 cannot mark a certificate as trusted.
+        let is_unmarked = entries.keys.is_empty() && !entries.has_marks;
+        for (der, is_trusted) in &entries.certificates {
+            self.add(der, is_unmarked || *is_trusted)?;
+        }
+        if self.role == Role::Truststore {
+            return Ok(());
+        }
+        for (key, is_encrypted) in entries.keys {
+            let key = if is_encrypted { pkcs12::decrypt_key(&key, password) } else { Ok(key) };
+            let key = key.map_err(|fault| self.pkcs12_error(fault))?;
+            self.add_key(&key)?;
+        }
+        Ok(())
+    }
+
+    fn pkcs12_error(&self, fault: Fault) -> SettingError {
+        match fault {
+            Fault::Mac => self.wrong_password(self.password),
+            Fault::Password => self.source.error(
                 "has an entry that the store's password does not open",
                 format!("correct {}, and give the key the same password", self.password),
             ),
-            error => self.source.error(
-                format!("cannot be read as PKCS12: {error}"),
+            Fault::Encryption => self.source.error(
+                "cannot be read as PKCS12: it has an unsupported encryption or too many iterations",
+                "install OpenSSL's legacy provider, or write the store again with `openssl pkcs12 \
+                 -export`",
+            ),
+            Fault::Malformed => self.source.error(
+                "cannot be read as PKCS12",
                 "copy it again, or write it again with `openssl pkcs12 -export`",
             ),
-        })?;
-        // OpenSSL before 3.2 cannot mark a certificate as trusted.
-        let is_unmarked = archive.keys.is_empty() && !archive.certs.iter().any(|bag| bag.trusted);
-        for bag in &archive.certs {
-            self.add(bag.cert.as_der(), is_unmarked || bag.trusted || bag.local_key_id.is_some())?;
-        }
-        match self.role {
-            Role::Keystore => {
-                archive.keys.iter().try_for_each(|bag| self.add_key(bag.key.as_der()))
-            }
-            Role::Truststore => Ok(()),
         }
     }
 

@@ -79,3 +79,6 @@ keytool -importkeystore -srckeystore "$work/server.p12" -srcstorepass store-secr
 export_store -in v3.pem -keypbe NONE -certpbe NONE -nomac -out bare.p12
 export_store -in v3.pem -legacy -passout pass: -out empty.p12
 export_store -in v3.pem -legacy -passout pass:gehéim -out accent.p12
+export_store -in v3.pem -passout pass: -out empty-aes.p12
+export_store -in v3.pem -passout pass:gehéim -out accent-aes.p12
+export_store -in v3.pem -iter 1000001 -nomac -out slow.p12
