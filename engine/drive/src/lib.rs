@@ -61,7 +61,6 @@ pub use storage::file_system::{sync_directory, sync_new_directory};
 pub use storage::format::{Formatted, format, replace_metadata_directory};
 pub use storage::identity::{Identity, LogDirectory, random_id};
 pub use storage::kept::{find_kept, kept_by_topic, kept_sets};
-pub use storage::replace::replace_file;
 pub use storage::sweep::{deletion_backlog_bytes, find_deletion_backlog};
 pub use threads::abort::current_event;
 pub use threads::authentication::AuthQueue;

@@ -100,11 +100,7 @@ pub(super) struct Derived {
 }
 
 /// Derives the settings of a node that has a broker's variables.
-pub(super) fn derive(
-    settings: &Settings,
-    environment: &Environment,
-    with_tls_defaults: bool,
-) -> Derived {
+pub(super) fn derive(settings: &Settings, environment: &Environment) -> Derived {
     let own = listener::specs(settings, "listeners").into_iter().map(|spec| spec.name);
     let mut listeners = Vec::from_iter(own.chain(listener::controller_names(settings)));
     listeners.sort();
@@ -112,9 +108,7 @@ pub(super) fn derive(
     let protocol = |name: &str| listener::security_protocol(settings, name);
     let mut script = Script { settings, environment, derived: Derived::default() };
     script.membership();
-    if with_tls_defaults {
-        script.tls(&Vec::from_iter(listeners.iter().filter(|name| protocol(name).uses_tls())));
-    }
+    script.tls(&Vec::from_iter(listeners.iter().filter(|name| protocol(name).uses_tls())));
     script.sasl(&Vec::from_iter(listeners.iter().filter(|name| protocol(name).uses_sasl())));
     script.derived
 }

@@ -11,7 +11,7 @@ use super::origin::Origin;
 use super::problem::{Problem, Wrong};
 use super::settings::{Assigned, Settings};
 use super::value::Value;
-use super::{form, paths, properties, security_names};
+use super::{form, paths};
 
 /// The setting that marks the file of Corelog's image.
 pub(super) const DEFAULTS: &str = "container.defaults";
@@ -106,29 +106,4 @@ pub(super) fn unread_files(environment: &Environment) -> Vec<Problem> {
     };
     let all = own.as_deref().into_iter().chain(FILES);
     all.filter(|path| Path::new(path).is_file()).map(problem).collect()
-}
-
-/// Whether such a file may secure the node, or keep records that the defaults would delete.
-pub(super) fn protects(path: &str) -> bool {
-    let Ok(bytes) = fs::read(path) else { return true };
-    let (entries, problems) = properties::parse(&path.into(), &String::from_utf8_lossy(&bytes));
-    let is_protective = |Entry { name, raw, .. }: &Entry| match (&**name, raw.to_string().trim()) {
-        ("listeners", text) => names_security(text),
-        // Kafka's sample file maps each protocol to itself.
-        ("listener.security.protocol.map", text) => {
-            let mut pairs = text.split(',').filter_map(|pair| pair.trim().split_once(':'));
-            pairs.any(|(listener, protocol)| listener != protocol && names_security(protocol))
-        }
-        ("log.retention.hours", text) => text != "168",
-        ("log.cleanup.policy", text) => text != "delete",
-        ("log.retention.minutes" | "log.retention.ms", _) => true,
-        _ => security_names::find(name).is_some(),
-    };
-    !problems.is_empty() || entries.iter().any(is_protective)
-}
-
-/// Whether a text mentions TLS or SASL, as Kafka spells them.
-pub(super) fn names_security(text: &str) -> bool {
-    let text = text.to_ascii_uppercase();
-    text.contains("SSL") || text.contains("SASL")
 }

@@ -7,7 +7,7 @@ use super::kafka_environment::JVM_VARIABLES;
 use super::kafka_only;
 use super::rows::ignored_settings::ALTERABLE;
 use super::setting::{Effect, Form, Kind, Scope, Setting, UpdateMode};
-use super::{container, image_variables, jvm, mirror, table, waivers};
+use super::{container, image_variables, jvm, mirror, table};
 
 const INTRODUCTION: &str = "\
 # Settings
@@ -136,8 +136,7 @@ const REFUSED: &str = "
 The broker does not start with these, because their absence would be missed. A node that is only a
 broker just warns of the two policies, which Apache's controllers apply. A single node with
 `zookeeper.connect` warns that it runs alone. In empty directories it does not start if a
-replication factor or a minimum of in-sync replicas is above 1. A node with data
-[only warns of some](#refusals-that-are-warnings).
+replication factor or a minimum of in-sync replicas is above 1.
 ";
 
 const DESCRIBED: &str = "
@@ -206,44 +205,17 @@ pub(super) fn markdown() -> String {
     for (name, _, value, why) in FIXED {
         page.push_str(&format!("| {} | {} | {why} |\n", code(name), shown(Some(value))));
     }
-    page + &images() + &waived()
-}
-
-fn waived() -> String {
-    let [harmless, of_new_nodes, once_ignored] =
-        [waivers::HARMLESS, waivers::OF_NEW_NODES, waivers::ONCE_IGNORED]
-            .map(|names| codes(names.split(' ')));
-    format!(
-        "
-## Refusals that are warnings
-
-A node that an earlier release has started starts again, unless that would let someone in or lose
-data. So these are ignored with a warning, where the sections above refuse them.
-
-The first start after the upgrade lists their names in the file `waivers` of each data directory.
-Later starts refuse any other, and drop a name from the list once its setting is corrected. If you
-add such a setting after a rollback, delete those files before you upgrade again.
-
-| on | ignored |
-|---|---|
-| every node | {harmless} |
-| an upgraded node | {of_new_nodes} |
-| | In a `server.properties` or a `KAFKA_*` variable, an invalid value of {once_ignored} |
-| | An invalid value of any other `KAFKA_*` variable that does not concern security, listeners, \
-membership, directories, replication or the removal of records |
-| | Without TLS and SASL: `KAFKA_PROTOCOL_NAME`, a `KAFKA_CFG_X` that contradicts `KAFKA_X`, and \
-`KAFKA_CFG_ADVERTISED_LISTENERS` that do not match the listeners |
-| | An unread `server.properties` that sets neither security nor retention |
-| | The TLS defaults of `KAFKA_CFG_PROCESS_ROLES`, if the listeners and the key are set without \
-Bitnami's variables, no truststore is set or mounted, and no setting asks for client certificates |
-"
-    )
+    page + &images()
 }
 
 fn images() -> String {
     let mut page = IMAGES.to_owned();
     for (verdict, why, names) in image_variables::VARIABLES {
-        let (names, verdict) = (codes(names.split(' ')), format!("{verdict:?}").to_lowercase());
+        let verdict = match verdict {
+            image_variables::Verdict::Warned => "ignored with a warning".to_owned(),
+            other => format!("{other:?}").to_lowercase(),
+        };
+        let names = codes(names.split(' '));
         page.push_str(&format!("| {names} | {verdict} | {why} |\n"));
     }
     page.push_str(&format!(

@@ -1,5 +1,6 @@
 //! The variables of Kafka's container images that do not spell a setting, each with its verdict.
 
+use super::notice::Notice;
 use super::origin::Origin;
 use super::patterns::is_among;
 use super::problem::{Problem, Wrong};
@@ -13,9 +14,14 @@ pub(super) enum Verdict {
     Honoured,
     /// No value changes data, membership or security.
     Ignored,
-    /// Beside a broker's variables, any value stops the start, unless that refusal is waived.
+    /// As `Ignored`, but a start warns of it beside a broker's variables.
+    Warned,
+    /// Beside a broker's variables, any value stops the start.
     Refused,
 }
+
+const NO_SHELL: &str = "no shell command is run, so set its result in the setting's own variable";
+const NO_LISTENER: &str = "only KAFKA_LISTENERS and KAFKA_ADVERTISED_LISTENERS name listeners";
 
 /// A verdict, its reason, and names separated by white space. `*` stands for any text.
 pub(super) const VARIABLES: &[(Verdict, &str, &str)] = &[
@@ -55,16 +61,13 @@ pub(super) const VARIABLES: &[(Verdict, &str, &str)] = &[
     ),
     (
         Verdict::Refused,
-        "no shell command is run, so set its result in the setting's own variable",
+        NO_SHELL,
         "BROKER_ID_COMMAND KAFKA_BROKER_ID_COMMAND KAFKA_NODE_ID_COMMAND \
-         KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND HOSTNAME_COMMAND PORT_COMMAND RACK_COMMAND \
-         CUSTOM_INIT_SCRIPT",
+         KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND RACK_COMMAND CUSTOM_INIT_SCRIPT",
     ),
-    (
-        Verdict::Refused,
-        "only KAFKA_LISTENERS and KAFKA_ADVERTISED_LISTENERS name listeners",
-        "KAFKA_PROTOCOL_NAME KAFKA_ADVERTISED_PROTOCOL_NAME",
-    ),
+    (Verdict::Refused, NO_LISTENER, "KAFKA_PROTOCOL_NAME"),
+    (Verdict::Warned, NO_SHELL, "HOSTNAME_COMMAND PORT_COMMAND"),
+    (Verdict::Warned, NO_LISTENER, "KAFKA_ADVERTISED_PROTOCOL_NAME"),
     (
         Verdict::Ignored,
         "for the JVM, its logs and its metrics",
@@ -93,12 +96,24 @@ pub(super) fn verdict(variable: &str) -> Option<(Verdict, &'static str)> {
     Some((row.0, row.1))
 }
 
+/// The variables with this verdict that have a value, each with the reason.
+fn with_verdict(environment: &Environment, wanted: Verdict) -> Vec<(&String, &'static str)> {
+    let set = environment.iter().filter(|(_, text)| !text.is_empty());
+    let reason = |name: &str| Some(verdict(name).filter(|(found, _)| *found == wanted)?.1);
+    set.filter_map(|(name, _)| Some((name, reason(name)?))).collect()
+}
+
 /// The problems of the refused variables.
 pub(super) fn refusals(environment: &Environment) -> impl Iterator<Item = Problem> {
-    environment.iter().filter(|(_, text)| !text.is_empty()).filter_map(|(name, _)| {
-        let (_, why) = verdict(name).filter(|(verdict, _)| *verdict == Verdict::Refused)?;
+    with_verdict(environment, Verdict::Refused).into_iter().map(|(name, why)| {
         let wrong = Wrong::Refused { name: name.clone(), why };
-        Some(Problem { origin: Origin::Environment(name.clone()), wrong })
+        Problem { origin: Origin::Environment(name.clone()), wrong }
+    })
+}
+
+pub(super) fn warnings(environment: &Environment) -> impl Iterator<Item = Notice> {
+    with_verdict(environment, Verdict::Warned).into_iter().map(|(name, why)| {
+        Notice::warning(Origin::Environment(name.clone()), name, format!("ignored: {why}"))
     })
 }
 

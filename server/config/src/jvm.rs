@@ -6,6 +6,7 @@ use corelog_security::protocol::SecurityProtocol;
 use super::entry::Entry;
 use super::image_variables::{Environment, value};
 use super::kafka_environment::{JVM_VARIABLES, java_properties};
+use super::notice::Notice;
 use super::origin::Origin;
 use super::patterns::is_among;
 use super::problem::{Problem, Wrong};
@@ -19,7 +20,8 @@ pub(super) enum Stops {
     Kerberos,
     Tls,
     Secured,
-    All,
+    /// None, but every node warns of it.
+    NoneButWarns,
 }
 
 /// Options that are no settings, with the reason. The first match counts, so that an unknown
@@ -60,7 +62,7 @@ pub(super) const OPTIONS: &[(Stops, &str, &str)] = &[
         "it counts only with `com.sun.net.ssl.checkRevocation`, which needs `ssl.crl.location`",
         "com.sun.security.enableCRLDP com.sun.security.crl.* com.sun.security.ocsp.* ocsp.*",
     ),
-    (Stops::All, "host names are resolved by the system", "jdk.net.hosts.file"),
+    (Stops::NoneButWarns, "host names are resolved by the system", "jdk.net.hosts.file"),
     (
         Stops::Kerberos,
         "Kerberos reads only the file of `java.security.krb5.conf`",
@@ -106,24 +108,30 @@ pub(super) fn entries(environment: &Environment, is_kafkas: bool) -> Vec<Entry> 
 }
 
 /// The options that this node would miss. Their values are not shown.
-pub(super) fn refusals(s: &Settings, environment: &Environment, is_kafkas: bool) -> Vec<Problem> {
+pub(super) fn missed(
+    s: &Settings,
+    environment: &Environment,
+    is_kafkas: bool,
+) -> (Vec<Problem>, Vec<Notice>) {
     let endpoints = review::in_use(s);
-    let mut problems = Vec::new();
+    let (mut problems, mut warnings) = (Vec::new(), Vec::new());
     for (variable, text) in variables(environment, is_kafkas) {
         for option in options(text).filter(|option| java_properties(option).next().is_none()) {
             let pair = option.strip_prefix("-D").unwrap_or(option);
             let name = pair.split_once('=').map_or(pair, |(name, _)| name);
             let matches = |it: &str| is_among(it, if it.contains('=') { pair } else { name });
             let row = OPTIONS.iter().find(|row| row.2.split_ascii_whitespace().any(matches));
-            if let Some(&(stops, why, _)) = row
-                && endpoints.iter().any(|endpoint| stops.applies_to(endpoint))
-            {
+            let Some(&(stops, why, _)) = row else { continue };
+            let origin = Origin::Environment(variable.to_owned());
+            if stops == Stops::NoneButWarns {
+                warnings.push(Notice::warning(origin, name, format!("ignored: {why}")));
+            } else if endpoints.iter().any(|endpoint| stops.applies_to(endpoint)) {
                 let wrong = Wrong::Refused { name: name.to_owned(), why };
-                problems.push(Problem { origin: Origin::Environment(variable.to_owned()), wrong });
+                problems.push(Problem { origin, wrong });
             }
         }
     }
-    problems
+    (problems, warnings)
 }
 
 impl Stops {
@@ -133,11 +141,10 @@ impl Stops {
             endpoint.protocol.uses_sasl() && all.iter().any(|it| it.eq_ignore_ascii_case(mechanism))
         };
         match self {
-            Stops::None => false,
+            Stops::None | Stops::NoneButWarns => false,
             Stops::Kerberos => offers("GSSAPI"),
             Stops::Tls => endpoint.protocol.uses_tls() || offers("OAUTHBEARER"),
             Stops::Secured => endpoint.protocol != SecurityProtocol::Plaintext,
-            Stops::All => true,
         }
     }
 
@@ -148,7 +155,7 @@ impl Stops {
             Stops::Kerberos => "refused with Kerberos",
             Stops::Tls => "refused with TLS or OAuth",
             Stops::Secured => "refused with TLS or SASL",
-            Stops::All => "ignored with a warning",
+            Stops::NoneButWarns => "ignored with a warning",
         }
     }
 }

@@ -51,10 +51,7 @@ mod paths;
 mod patterns;
 mod properties;
 mod providers;
-mod stray_roles;
 mod toml_file;
-pub mod waiver_record;
-mod waivers;
 mod wurstmeister;
 
 pub mod batch_limit;

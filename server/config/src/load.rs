@@ -1,7 +1,6 @@
 //! Loads a `Config` from the file, the environment and the flags. The strongest source wins, and
 //! all errors are reported together.
 
-mod attempts;
 mod core_entries;
 mod core_plan;
 mod environment;
@@ -28,10 +27,7 @@ use super::security_names::redact;
 use super::setting::{Effect, Kind, Setting};
 use super::settings::{Assigned, Settings};
 use super::value::{Dialect, Raw, Value};
-use super::waiver_record::WaiverRecord;
-use super::waivers::Waivers;
 use super::{cleaner_threads, core_names, host_names, paths, properties, table, toml_file};
-use attempts::load_for;
 
 /// The prefix of names in the environment.
 const ENVIRONMENT_PREFIX: &str = "CORELOG_";
@@ -100,8 +96,6 @@ pub struct Loaded {
     pub notices: Vec<Notice>,
     /// Why this is a single node, if the settings may be a cluster's.
     pub alone: Option<mode::Alone>,
-    /// The refused settings that the node has brought from an earlier release.
-    pub waived: WaiverRecord,
 }
 
 /// Reads all sources.
@@ -129,12 +123,33 @@ pub fn load_to_format(sources: &Sources) -> Result<Loaded, Rejected> {
     load_for(sources, Intent::Format)
 }
 
-/// As [`load`], with the refusals of a new node, whatever data this machine has.
-///
-/// # Errors
-/// As for [`load`].
-pub fn load_planned(sources: &Sources) -> Result<Loaded, Rejected> {
-    load_for(sources, Intent::Plan)
+fn load_for(sources: &Sources, intent: Intent) -> Result<Loaded, Rejected> {
+    let home = sources.environment.iter().find(|(name, _)| name == "HOME");
+    // A comma would split the path into two directories.
+    let is_usable = |path: &String| path.starts_with('/') && !path.contains(',');
+    let home = home.map(|(_, path)| path.clone()).filter(is_usable);
+    let mut loader = Loader { settings: Settings::defaults(), home, ..Loader::default() };
+    if sources.mode == Mode::Dev {
+        loader.level(dev_entries(), Names::Ours);
+    }
+    if let Some(file) = &sources.file {
+        loader.file(file, sources);
+    }
+    loader.kafka_environment(&sources.environment);
+    let entries = loader.environment(&sources.environment);
+    loader.level(entries, Names::Ours);
+    let entries = loader.flags(&sources.flags);
+    loader.level(entries, Names::Ours);
+    loader.derive_as_images();
+    crate::remote::derive_default(&mut loader.settings);
+    let listeners = loader.settings.origin("listeners");
+    loader.notices.extend(kafka_environment::opened_everywhere(listeners));
+    loader.resolve_cores(&sources.machine);
+    if let Some(total) = sources.machine.memory_bytes {
+        let whole_mib = ((total / 8) >> 20).max(1) << 20;
+        loader.settings.assign_default("transactional.id.memory.bytes", whole_mib);
+    }
+    loader.finish(sources, intent)
 }
 
 fn dev_entries() -> Vec<Entry> {
@@ -183,9 +198,6 @@ struct Loader {
     /// The config providers of the file.
     providers: crate::providers::Declarations,
     context: environment::Context,
-    waivers: Waivers,
-    /// The places and names of the entries in Kafka's sources.
-    kafka_entries: Vec<(Origin, String)>,
 }
 
 impl Loader {
@@ -215,7 +227,6 @@ impl Loader {
 
     /// Takes over the entries of one source, which is stronger than those before it.
     fn level(&mut self, mut entries: Vec<Entry>, names: Names) {
-        entries.retain(|entry| !self.waivers.ignores(&entry.origin, &entry.name));
         if names.is_for_kafka() && entries.iter().any(|entry| entry.name == "log.dirs") {
             entries.retain(|entry| !self.is_outranked(entry));
         }
@@ -419,7 +430,7 @@ impl Loader {
             Ok((mut config, notices)) => {
                 self.notices.extend(notices);
                 self.notices.extend(closing.and_then(|why| config.close_optional_listener(&why)));
-                Ok(Loaded { config, notices: self.notices, alone, waived: self.waivers.record() })
+                Ok(Loaded { config, notices: self.notices, alone })
             }
             Err(problems) => Err(Rejected { problems, notices: self.notices }),
         }

@@ -44,8 +44,6 @@ const REPLICAS: [&str; 7] = [
 pub(super) enum Intent {
     /// The settings and the directories decide.
     Start,
-    /// The same for a node that does not exist yet, so no data here are its own.
-    Plan,
     /// The same, but a lone voter in empty directories always founds a cluster.
     Format,
     /// The directories do not keep it a single node.
@@ -81,7 +79,8 @@ impl Owner {
 
     /// Growth changes only the directory with the metadata, so a cluster's outranks the others.
     fn of_all(settings: &Settings) -> Owner {
-        let directories = all_directories(settings);
+        let mut directories = form::directories(settings.text("data.dir")).unwrap_or_default();
+        directories.extend(metadata_directory::configured(settings));
         let rank = |owner: &Owner| match owner {
             Owner::Cluster => 0,
             Owner::EarlierRelease(_) => 1,
@@ -90,17 +89,6 @@ impl Owner {
         };
         directories.iter().map(|path| Owner::of(path)).min_by_key(rank).unwrap_or(Owner::Nobody)
     }
-}
-
-pub(super) fn all_directories(settings: &Settings) -> Vec<PathBuf> {
-    let mut directories = form::directories(settings.text("data.dir")).unwrap_or_default();
-    directories.extend(metadata_directory::configured(settings));
-    directories
-}
-
-/// Whether a data directory is Corelog's already.
-pub(super) fn has_data(settings: &Settings) -> bool {
-    Owner::of_all(settings) != Owner::Nobody
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

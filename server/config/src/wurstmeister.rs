@@ -6,8 +6,9 @@ use corelog_security::protocol::SecurityProtocol;
 
 use super::entry::Entry;
 use super::image_variables::{Environment, value};
+use super::notice::Notice;
 use super::origin::Origin;
-use super::problem::{Problem, Wrong};
+use super::problem::Wrong;
 use super::settings::{InitialTopic, Settings};
 use super::{listener, roles, table};
 
@@ -58,9 +59,10 @@ pub(super) fn topics(s: &Settings, environment: &Environment) -> Result<Vec<Init
     parsed.collect()
 }
 
-/// The problem for an error of [`topics`].
-pub(super) fn problem(wrong: Wrong) -> Problem {
-    Problem { origin: Origin::Environment(TOPICS.to_owned()), wrong }
+/// The warning for an error of [`topics`]. The node starts without those topics.
+pub(super) fn warning(wrong: &Wrong) -> Notice {
+    let why = format!("ignored: {wrong}; {}", wrong.remedy());
+    Notice::warning(Origin::Environment(TOPICS.to_owned()), TOPICS, why)
 }
 
 fn topic(item: &str) -> Option<InitialTopic> {

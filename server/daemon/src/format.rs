@@ -16,7 +16,7 @@ use corelog_quorum::host::{self, Format};
 
 use crate::ownership::{self, Home};
 use crate::refusal::Refusal;
-use crate::{bootstrap, controller, probe, remedy, run_settings, waivers};
+use crate::{bootstrap, controller, probe, remedy, run_settings};
 pub use scram::scram_credentials;
 pub use voter::{QuorumFlag, VoterFlags};
 
@@ -63,12 +63,7 @@ pub fn format(
         ))?;
     }
     let is_in_cluster = config.cluster.is_some();
-    let formatted =
-        corelog_drive::format(&settings).map_err(|error| remedy::of_run(&error, is_in_cluster))?;
-    if earlier.is_empty() {
-        waivers::store_none(&formatted);
-    }
-    Ok(formatted)
+    corelog_drive::format(&settings).map_err(|error| remedy::of_run(&error, is_in_cluster))
 }
 
 /// Whether the credentials of a format take effect.

@@ -49,7 +49,6 @@ mod run_settings;
 mod schema_index;
 mod storage;
 mod voter_features;
-mod waivers;
 
 mod escape;
 mod json_lines;

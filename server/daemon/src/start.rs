@@ -19,7 +19,7 @@ use super::services::Services;
 use super::systemd::Systemd;
 use super::{
     control, cores, directories, grow, initial_topics, join, logging, panic_hook, reload, remedy,
-    run_settings, salvage, signals, waivers,
+    run_settings, salvage, signals,
 };
 use corelog_config::Alone;
 use corelog_config::broker::Config;
@@ -28,7 +28,6 @@ use corelog_config::load::Loaded;
 use corelog_config::notice::Notice;
 use corelog_config::origin::Origin;
 use corelog_config::table;
-use corelog_config::waiver_record::WaiverRecord;
 use corelog_kafka::RestoreCertificates;
 use corelog_metrics::monitor::Monitor;
 use corelog_metrics::version;
@@ -40,7 +39,7 @@ pub fn start(mut loaded: Loaded, dev: Option<DevSecurity>) -> ExitCode {
     let flush = logging::start(&loaded.config);
     panic_hook::install(flush.lines());
     let security = corelog_config::keys::load(&mut loaded);
-    let Loaded { config, notices, alone, waived } = loaded;
+    let Loaded { config, notices, alone } = loaded;
     for line in Notice::lines(&notices) {
         tracing::warn!("{line}");
     }
@@ -69,7 +68,7 @@ pub fn start(mut loaded: Loaded, dev: Option<DevSecurity>) -> ExitCode {
         Err(refusal) => return refuse(&[refusal], FAILED),
     };
     let systemd = Systemd::start(monitor.clone(), stop.clone());
-    let node = Node { config, waived, security, restore, dev, monitor, stop, systemd };
+    let node = Node { config, security, restore, dev, monitor, stop, systemd };
     match node.run(settings, &received) {
         Err(refusals) => refuse(&refusals, FAILED),
         Ok(()) if received.at_once() => ExitCode::from(signals::NOT_GRACEFUL),
@@ -82,7 +81,6 @@ pub fn start(mut loaded: Loaded, dev: Option<DevSecurity>) -> ExitCode {
 
 struct Node {
     config: Arc<Config>,
-    waived: WaiverRecord,
     security: Arc<NodeSecurity>,
     /// Present if the node uses TLS.
     restore: Option<RestoreCertificates>,
@@ -151,7 +149,6 @@ impl Node {
             &self.security,
             self.stop.clone(),
         )?;
-        waivers::store(&controller.home().directory, &self.waived);
         self.systemd.starting("waiting for a leader of the quorum");
         let ended = match controller.identify(&mut settings, &self.stop) {
             Ok(true) if own.has_broker => self.run_broker(settings, services),
@@ -221,13 +218,12 @@ impl Node {
 }
 
 fn run(
-    Node { config, waived, dev, monitor, stop, systemd, .. }: &Node,
+    Node { config, dev, monitor, stop, systemd, .. }: &Node,
     settings: Settings,
     (service, services): (corelog_kafka::ServiceFactory, &Services),
 ) -> Result<(), RunError> {
     let (seen, stopping) = (settings.clone(), stop.clone());
     let ready = |ready: &Ready| {
-        ready.identity.directories.iter().for_each(|one| waivers::store(&one.path, waived));
         monitor.set_ready(ready);
         match remedy::of_fallback(&ready.io) {
             Some(fallback) => tracing::warn!("{fallback}"),
@@ -415,7 +411,7 @@ mod tests {
             machine: cores::machine(),
             unknown: UnknownNames::Refused,
         });
-        let Loaded { config, waived, .. } = loaded.expect("a configuration");
+        let Loaded { config, .. } = loaded.expect("a configuration");
         panic_hook::install(logging::start(&config).lines());
         let settings = run_settings::of(&config).expect("a machine for it");
         let monitor = Monitor::new(Stop::new());
@@ -438,8 +434,7 @@ mod tests {
         let systemd = Systemd::start(monitor.clone(), Stop::new());
         let service = (Arc::new(broken) as _, &Services::default());
         let stop = Stop::new();
-        let node =
-            Node { config, waived, security, restore: None, dev: None, monitor, stop, systemd };
+        let node = Node { config, security, restore: None, dev: None, monitor, stop, systemd };
         run(&node, settings, service).expect("it goes on");
     }
 

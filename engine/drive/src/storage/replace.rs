@@ -16,7 +16,7 @@ use crate::storage::layout::{Layout, temporary};
 ///
 /// # Errors
 /// The system's, of a write, a sync or the rename.
-pub fn replace_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
+pub(crate) fn replace_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     publish_draft(path, &write_draft(path, 0, bytes)?)
 }
 

@@ -211,34 +211,16 @@ fn an_upgraded_node_gets_share_groups_by_one_command() {
 }
 
 #[test]
-fn only_a_setting_from_before_the_upgrade_is_waived() {
-    const OLD: (&str, &str) = ("KAFKA_NUM_PARTITIONS", "0");
-    const NEW: (&str, &str) = ("KAFKA_ENABLE_FIPS", "true");
-    let start = |data: &Directory, variables: &[(&str, &str)]| {
-        let mut command = start_command(data, "127.0.0.1:0");
-        command.args(["--set", "http.listener=off"]).envs(variables.iter().copied());
-        command
-    };
-    let fixture = Fixture::unpack("0.2.0.tar.gz".as_ref());
-    let log = |variables: &[(&str, &str)]| {
-        BrokerProcess::spawn(start(&fixture.data, variables)).terminate().1
-    };
-    let obstacle = fixture.data.0.join("waivers");
-    fs::create_dir(&obstacle).expect("writable");
-    assert!(log(&[OLD]).contains("waivers cannot be written"));
-    fs::remove_dir(obstacle).expect("writable");
-    for _ in 0..2 {
-        assert!(log(&[OLD]).contains("as by earlier releases"));
-        refused(&run(start(&fixture.data, &[OLD, NEW]), b""), 2, &[NEW.0]);
-    }
-    log(&[]);
-    refused(&run(start(&fixture.data, &[OLD]), b""), 2, &[OLD.0]);
+fn the_waivers_of_a_release_excuse_no_setting() {
+    let fixture = Fixture::unpack("b83c5c66.tar.gz".as_ref());
+    let waivers = fixture.data.0.join("waivers");
+    fs::write(&waivers, "num.partitions\n").expect("writable");
+    let mut start = start_command(&fixture.data, "127.0.0.1:0");
+    start.env("KAFKA_NUM_PARTITIONS", "0");
+    refused(&run(start, b""), 2, &["KAFKA_NUM_PARTITIONS", "the default is `1`"]);
 
-    let (formatted, mut format) = (Directory::new(), corelog());
-    format.args(["format", "--cluster-id", "BwcHBwcHBwcHBwcHBwcHBw"]);
-    format.env("CORELOG_DATA_DIR", &formatted.0);
-    printed(run(format, b""));
-    refused(&run(start(&formatted, &[NEW]), b""), 2, &[NEW.0]);
+    check_topics(&fixture, &fixture.start(&[]));
+    assert_eq!(fs::read_to_string(waivers).expect("readable"), "num.partitions\n");
 }
 
 #[test]

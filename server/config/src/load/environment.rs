@@ -9,7 +9,7 @@ use crate::origin::Origin;
 use crate::patterns::is_among;
 use crate::problem::{Problem, Wrong};
 use crate::security_names as names;
-use crate::{bitnami, jvm, kafka_environment, roles, stray_roles, table, wurstmeister};
+use crate::{bitnami, jvm, kafka_environment, roles, table, wurstmeister};
 
 /// The facts about a node's sources that later steps need.
 #[derive(Default)]
@@ -124,20 +124,20 @@ impl Loader {
         }
         let environment = self.context.environment.clone();
         self.problems.extend(image_variables::refusals(&environment));
+        self.notices.extend(image_variables::warnings(&environment));
         if self.context.zookeeper.is_some() && self.is_default("advertised.listeners") {
             let host = if self.settings.bool(container::DEFAULTS) { "" } else { "127.0.0.1" };
             let mut entries = wurstmeister::listeners(&environment, host);
             entries.retain(|entry| self.is_default(&entry.name));
             self.level(entries, Names::Any);
         }
-        let with_tls_defaults = !self.waivers.covers(&stray_roles::problem());
-        let derived = bitnami::derive(&self.settings, &environment, with_tls_defaults);
+        let derived = bitnami::derive(&self.settings, &environment);
         self.problems.extend(derived.problems);
         self.level(derived.entries, Names::Any);
         self.settings.initial.scram_users = derived.scram_users;
         match wurstmeister::topics(&self.settings, &environment) {
             Ok(topics) => self.settings.initial.topics = topics,
-            Err(wrong) => self.problems.push(wurstmeister::problem(wrong)),
+            Err(wrong) => self.notices.push(wurstmeister::warning(&wrong)),
         }
     }
 
@@ -151,8 +151,9 @@ impl Loader {
             Some(Err(problem)) => self.problems.push(*problem),
             None => {}
         }
-        let refusals = jvm::refusals(&self.settings, environment, *is_kafkas).into_iter();
-        self.problems.extend(refusals.filter(|problem| !self.waivers.covers(problem)));
+        let (refusals, warnings) = jvm::missed(&self.settings, environment, *is_kafkas);
+        self.problems.extend(refusals);
+        self.notices.extend(warnings);
         alone
     }
 }

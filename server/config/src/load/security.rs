@@ -28,7 +28,6 @@ impl Loader {
     /// Fills in the variables of config providers. Kafka's image makes one file of its file and
     /// the `KAFKA_*` variables, so each uses the providers of the other.
     pub(super) fn provide(&mut self, entries: &mut Vec<Entry>, environment: &[(String, String)]) {
-        self.kafka_entries.extend(entries.iter().map(|it| (it.origin.clone(), it.name.clone())));
         let mut others = providers::declarations(&kafka_environment::read(environment).0);
         others.extend(std::mem::replace(&mut self.providers, providers::declarations(entries)));
         let resolved = providers::resolve(entries, &others, environment);

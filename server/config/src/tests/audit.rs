@@ -4,9 +4,8 @@ use super::super::describe::{describe_broker, describe_cluster};
 use super::super::image_variables::{self, Verdict};
 use super::super::kafka_environment::JVM_VARIABLES;
 use super::super::kafka_only::{self, Unsupported};
-use super::super::patterns::is_among;
 use super::super::setting::{Effect, Kind};
-use super::super::{check, table, waivers};
+use super::super::{check, table};
 use super::{accepted, loaded, map, refused, toml, value};
 
 /// The name, the update mode and the verdict of each setting.
@@ -93,10 +92,10 @@ fn every_variable_of_an_image_has_a_verdict() {
     for variable in lines.flat_map(str::split_whitespace) {
         let verdict = image_variables::verdict(variable).map(|(verdict, _)| verdict);
         assert!(verdict.is_some() || JVM_VARIABLES.contains(&variable), "{variable}");
-        if verdict == Some(Verdict::Refused) {
+        if matches!(verdict, Some(Verdict::Refused | Verdict::Warned)) {
             let outcome = loaded((None, &[("KAFKA_NODE_ID", "1"), (variable, "x")], &[]));
             let said = check::report(&outcome);
-            assert_eq!(outcome.is_ok(), is_among(waivers::HARMLESS, variable), "{said}");
+            assert_eq!(outcome.is_ok(), verdict == Some(Verdict::Warned), "{said}");
             assert!(said.contains(variable), "{said}");
         }
     }

@@ -1,80 +1,70 @@
-//! A node that an earlier release has started starts again, unless that lets someone in or loses
-//! data.
+//! Settings that a node cannot honour, whether it is new or has data.
 
 use super::super::load::Loaded;
 use super::super::problem::Rejected;
-use super::super::{check, keys, waiver_record};
-use super::{Directory, accepted, loaded, properties, value};
-
-/// Whether a new node starts, and whether a node with an earlier release's data does.
-type Starts = [bool; 2];
-const ALWAYS: Starts = [true, true];
-const WITH_DATA: Starts = [false, true];
-const NEVER: Starts = [false, false];
+use super::super::{check, keys};
+use super::{Directory, accepted, loaded, properties};
 
 /// Lines of a `server.properties`, and variables in upper case.
-const CASES: &[(&str, Starts)] = &[
-    ("HOSTNAME_COMMAND=hostname", ALWAYS),
-    ("PORT_COMMAND=x", ALWAYS),
-    ("KAFKA_ADVERTISED_PROTOCOL_NAME=OUTSIDE", ALWAYS),
-    ("KAFKA_CREATE_TOPICS=a", ALWAYS),
-    ("listeners=SSL://:1 KAFKA_CREATE_TOPICS=a:1:1", ALWAYS),
-    ("KAFKA_OPTS=-Djdk.net.hosts.file=/hosts", ALWAYS),
-    ("zookeeper.metadata.migration.enable=true", WITH_DATA),
-    ("confluent.tier.enable=true", WITH_DATA),
-    ("confluent.log.placement.constraints={}", WITH_DATA),
-    ("confluent.security.event.router.config={}", WITH_DATA),
-    ("enable.fips=true KAFKA_ENABLE_FIPS=true", WITH_DATA),
-    ("listeners=SSL://:1 ssl.provider=BCFIPS", WITH_DATA),
-    ("listeners=SSL://:1 CORELOG_SSL_PROVIDER=SunPKCS11", WITH_DATA),
-    ("listeners=SSL://:1 KAFKA_OPTS=-Djdk.tls.namedGroups=x25519", WITH_DATA),
-    ("listeners=SASL_PLAINTEXT://:1 KAFKA_OPTS=-Djava.security.krb5.kdc=k", WITH_DATA),
-    ("BROKER_ID_COMMAND=x RACK_COMMAND=x CUSTOM_INIT_SCRIPT=x", WITH_DATA),
-    ("KAFKA_PROTOCOL_NAME=INSIDE", WITH_DATA),
-    ("group.share.delivery.count.limit=1000", WITH_DATA),
-    ("group.share.record.lock.duration.ms=120000", WITH_DATA),
-    ("group.share.min.session.timeout.ms=1000 group.share.session.timeout.ms=5000", WITH_DATA),
-    ("group.streams.num.standby.replicas=3", WITH_DATA),
-    ("share.coordinator.state.topic.num.partitions=0", WITH_DATA),
-    (
-        "process.roles=broker,controller controller.quorum.voters=1@a:2,2@b:2,3@c:2 \
-         listeners=PLAINTEXT://a:1,CONTROLLER://a:2 controller.listener.names=CONTROLLER \
-         share.coordinator.state.topic.replication.factor=three",
-        WITH_DATA,
-    ),
-    ("errors.deadletterqueue.auto.create.topics.enable=perhaps", WITH_DATA),
-    ("listener.name.plaintext.max.connections=-1", WITH_DATA),
-    ("max.decompressed.message.bytes=0", WITH_DATA),
-    ("num.io.threads=0", WITH_DATA),
-    ("remote.log.storage.system.enable=yes remote.fetch.max.wait.ms=0", WITH_DATA),
-    ("remote.log.storage.url=bucket remote.log.backup.interval.ms=1000", WITH_DATA),
-    ("rsm.config.storage.s3.bucket.name=${vault:s3:bucket}", WITH_DATA),
-    ("rsm.config.key.prefix=${vault:s3:prefix}", WITH_DATA),
-    ("KAFKA_NUM_PARTITIONS=0", WITH_DATA),
-    ("KAFKA_CFG_NUM_PARTITIONS=0", WITH_DATA),
-    ("KAFKA_CFG_ADVERTISED_LISTENERS=OUTSIDE://k:1", WITH_DATA),
-    ("KAFKA_LISTENERS=PLAINTEXT://:1 KAFKA_CFG_LISTENERS=PLAINTEXT://:2", WITH_DATA),
-    // These would let someone in.
-    ("KAFKA_LISTENERS=PLAINTEXT://:1 KAFKA_CFG_LISTENERS=SSL://:2", NEVER),
-    ("KAFKA_CFG_LISTENERS=PLAINTEXT://127.0.0.1:port", NEVER),
-    ("KAFKA_CFG_AUTHORIZER_CLASS_NAME=a.B", NEVER),
-    ("KAFKA_PROTOCOL_NAME=SSL", NEVER),
-    ("broker.interceptor.class=a.B", NEVER),
-    ("listeners=SSL://:1 KAFKA_CFG_CONNECTIONS_MAX_REAUTH_MS=soon", NEVER),
-    ("listeners=SSL://:1 KAFKA_OPTS=-Djdk.certpath.disabledAlgorithms=RSA", NEVER),
-    ("listeners=SSL://:1 KAFKA_OPTS=@/options", NEVER),
-    // These would lose data.
-    ("KAFKA_CFG_LOG_RETENTION_HOURS=forever", NEVER),
-    ("KAFKA_CFG_LOG_CLEANUP_POLICY=compacted", NEVER),
-    ("KAFKA_MIN_INSYNC_REPLICAS=two", NEVER),
-    ("KAFKA_DELETE_TOPIC_ENABLE=flase", NEVER),
-    ("KAFKA_LOG_MESSAGE_TIMESTAMP_TYPE=Append", NEVER),
-    ("log.write.caching=true KAFKA_LOG_WRITE_CACHING=flase", NEVER),
-    // No release has started with these.
-    ("num.partitions=0", NEVER),
-    ("CORELOG_NUM_PARTITIONS=0", NEVER),
-    ("CORELOG_GROUP_SHARE_DELIVERY_COUNT_LIMIT=1000", NEVER),
-    ("HOSTNAME_COMMAND=hostname num.partitions=0", NEVER),
+const WARNED: &[&str] = &[
+    "HOSTNAME_COMMAND=hostname",
+    "PORT_COMMAND=x",
+    "KAFKA_ADVERTISED_PROTOCOL_NAME=OUTSIDE",
+    "KAFKA_CREATE_TOPICS=a",
+    "listeners=SSL://:1 KAFKA_CREATE_TOPICS=a:1:1",
+    "KAFKA_OPTS=-Djdk.net.hosts.file=/hosts",
+];
+
+const REFUSED: &[&str] = &[
+    "zookeeper.metadata.migration.enable=true",
+    "confluent.tier.enable=true",
+    "confluent.log.placement.constraints={}",
+    "confluent.security.event.router.config={}",
+    "enable.fips=true KAFKA_ENABLE_FIPS=true",
+    "listeners=SSL://:1 ssl.provider=BCFIPS",
+    "listeners=SSL://:1 CORELOG_SSL_PROVIDER=SunPKCS11",
+    "listeners=SSL://:1 KAFKA_OPTS=-Djdk.tls.namedGroups=x25519",
+    "listeners=SASL_PLAINTEXT://:1 KAFKA_OPTS=-Djava.security.krb5.kdc=k",
+    "BROKER_ID_COMMAND=x RACK_COMMAND=x CUSTOM_INIT_SCRIPT=x",
+    "KAFKA_PROTOCOL_NAME=INSIDE",
+    "group.share.delivery.count.limit=1000",
+    "group.share.record.lock.duration.ms=120000",
+    "group.share.min.session.timeout.ms=1000 group.share.session.timeout.ms=5000",
+    "group.streams.num.standby.replicas=3",
+    "share.coordinator.state.topic.num.partitions=0",
+    "process.roles=broker,controller controller.quorum.voters=1@a:2,2@b:2,3@c:2 \
+     listeners=PLAINTEXT://a:1,CONTROLLER://a:2 controller.listener.names=CONTROLLER \
+     share.coordinator.state.topic.replication.factor=three",
+    "errors.deadletterqueue.auto.create.topics.enable=perhaps",
+    "listener.name.plaintext.max.connections=-1",
+    "max.decompressed.message.bytes=0",
+    "num.io.threads=0",
+    "remote.log.storage.system.enable=yes remote.fetch.max.wait.ms=0",
+    "remote.log.storage.url=bucket remote.log.backup.interval.ms=1000",
+    "rsm.config.storage.s3.bucket.name=${vault:s3:bucket}",
+    "rsm.config.key.prefix=${vault:s3:prefix}",
+    "KAFKA_NUM_PARTITIONS=0",
+    "KAFKA_CFG_NUM_PARTITIONS=0",
+    "KAFKA_CFG_ADVERTISED_LISTENERS=OUTSIDE://k:1",
+    "KAFKA_LISTENERS=PLAINTEXT://:1 KAFKA_CFG_LISTENERS=PLAINTEXT://:2",
+    "KAFKA_LISTENERS=PLAINTEXT://:1 KAFKA_CFG_LISTENERS=SSL://:2",
+    "KAFKA_CFG_LISTENERS=PLAINTEXT://127.0.0.1:port",
+    "KAFKA_CFG_AUTHORIZER_CLASS_NAME=a.B",
+    "KAFKA_PROTOCOL_NAME=SSL",
+    "broker.interceptor.class=a.B",
+    "listeners=SSL://:1 KAFKA_CFG_CONNECTIONS_MAX_REAUTH_MS=soon",
+    "listeners=SSL://:1 KAFKA_OPTS=-Djdk.certpath.disabledAlgorithms=RSA",
+    "listeners=SSL://:1 KAFKA_OPTS=@/options",
+    "KAFKA_CFG_LOG_RETENTION_HOURS=forever",
+    "KAFKA_CFG_LOG_CLEANUP_POLICY=compacted",
+    "KAFKA_MIN_INSYNC_REPLICAS=two",
+    "KAFKA_DELETE_TOPIC_ENABLE=flase",
+    "KAFKA_LOG_MESSAGE_TIMESTAMP_TYPE=Append",
+    "log.write.caching=true KAFKA_LOG_WRITE_CACHING=flase",
+    "num.partitions=0",
+    "CORELOG_NUM_PARTITIONS=0",
+    "CORELOG_GROUP_SHARE_DELIVERY_COUNT_LIMIT=1000",
+    "HOSTNAME_COMMAND=hostname num.partitions=0",
 ];
 
 fn with_data(test: &str) -> Directory {
@@ -93,14 +83,15 @@ fn node(directory: &str, words: &str) -> Result<Loaded, Rejected> {
 }
 
 #[test]
-fn a_later_refusal_is_a_warning_unless_it_protects_access_or_data() {
-    let data = with_data("waivers");
+fn data_make_no_refusal_a_warning() {
+    let data = with_data("refusals");
     let mut wrong = Vec::new();
-    for (words, expected) in CASES {
-        for (directory, starts) in ["/nowhere", &data.0].into_iter().zip(*expected) {
-            let outcome = node(directory, words);
+    for words in WARNED.iter().chain(REFUSED) {
+        for directory in ["/nowhere", &data.0] {
+            let (outcome, starts) = (node(directory, words), WARNED.contains(words));
             let report = check::report(&outcome);
-            if outcome.is_ok() != starts || (starts && !report.contains("as by earlier releases")) {
+            let is_warning = |line: &str| line.starts_with("warning: ") && line.contains("ignored");
+            if outcome.is_ok() != starts || (starts && !report.lines().any(is_warning)) {
                 wrong.push(format!("{words}: {report}"));
             }
         }
@@ -109,42 +100,11 @@ fn a_later_refusal_is_a_warning_unless_it_protects_access_or_data() {
 }
 
 #[test]
-fn only_the_settings_of_the_first_start_stay_waived() {
-    let (earlier, upgraded) = (with_data("before-upgrade"), with_data("after-upgrade"));
-    for (words, [is_harmless, _]) in CASES.iter().filter(|(_, starts)| *starts != NEVER) {
-        let own = accepted(node(&earlier.0, words)).waived.encode();
-        for (record, starts) in [(&*own, true), ("", *is_harmless), ("other\n", *is_harmless)] {
-            upgraded.write(waiver_record::FILE, record);
-            assert_eq!(node(&upgraded.0, words).is_ok(), starts, "{words} with {record:?}");
-        }
-    }
-}
-
-#[test]
-fn a_waiver_ignores_only_its_own_entry() {
-    let data = with_data("own-entry");
-    let words = "num.partitions=4 KAFKA_NUM_PARTITIONS=0 group.share.max.size=7 \
-                 group.streams.num.standby.replicas=3";
-    let config = accepted(node(&data.0, words)).config;
-    let names = ["num.partitions", "group.share.max.size", "group.streams.num.standby.replicas"];
-    assert_eq!(names.map(|name| value(&config, name).unwrap()), ["4", "7", "0"]);
-}
-
-#[test]
-fn an_unread_file_stops_a_node_with_data_only_if_it_protects_access_or_data() {
+fn an_unread_file_stops_a_node_with_data() {
     let data = with_data("unread-file");
     let words = format!("container.defaults=true KAFKA_MOUNTED_CONF_DIR={}", data.0);
-    for (text, starts) in [
-        ("num.partitions=3\nlog.retention.hours=168\n#listeners=SSL://:1", true),
-        ("listener.security.protocol.map=CONTROLLER:PLAINTEXT,SSL:SSL", true),
-        ("listener.security.protocol.map=CLIENT:SSL", false),
-        ("listeners=sasl_plaintext://:1", false),
-        ("authorizer.class.name=a.B", false),
-        ("log.retention.ms=-1", false),
-    ] {
-        data.write("server.properties", text);
-        assert_eq!(node(&data.0, &words).is_ok(), starts, "{text}");
-    }
+    data.write("server.properties", "num.partitions=3");
+    assert!(check::report(&node(&data.0, &words)).contains("name it in CORELOG_CONFIG"));
 }
 
 /// `unsigning.pem` there has a key usage without digitalSignature, which 0.2.0 accepted.
@@ -162,35 +122,13 @@ fn tls_node(directory: &str, words: &str) -> Result<Loaded, String> {
 }
 
 #[test]
-fn bitnamis_roles_need_no_truststore_on_a_node_that_has_run_without_one() {
-    let data = with_data("stray-roles");
+fn bitnamis_roles_ask_for_a_truststore() {
+    let data = with_data("bitnamis-roles");
     let words =
         format!("KAFKA_CFG_PROCESS_ROLES=broker,controller KAFKA_MOUNTED_CONF_DIR={}", data.0);
-    let is_refused = |directory: &str, more: &str| {
-        tls_node(directory, &format!("{words} {more}")).is_err_and(|why| why.contains("truststore"))
-    };
-    assert!(is_refused("/nowhere", ""));
-    for more in [
-        "ssl.client.auth=required",
-        "listener.name.ssl.ssl.client.auth=required",
-        "listener.name.ssl.ssl.truststore.location=/nowhere",
-        "KAFKA_TLS_CLIENT_AUTH=required",
-        "KAFKA_TLS_TRUSTSTORE_FILE=/nowhere",
-        "KAFKA_TLS_TYPE=PEM",
-        "KAFKA_CFG_LISTENERS=SSL://127.0.0.1:1",
-    ] {
-        assert!(is_refused(&data.0, more), "{more}");
+    for directory in ["/nowhere", &data.0] {
+        assert!(tls_node(directory, &words).is_err_and(|why| why.contains("truststore")));
     }
-    assert!(tls_node(&data.0, &format!("{words} ssl.client.auth=none")).is_ok());
-    let upgraded = tls_node(&data.0, &words).unwrap();
-    assert!(upgraded.notices.iter().any(|one| one.why.contains("clients need no certificate")));
-    data.write(waiver_record::FILE, "");
-    assert!(is_refused(&data.0, ""));
-    data.write(waiver_record::FILE, &upgraded.waived.encode());
-    assert!(tls_node(&data.0, &words).is_ok());
-    std::fs::create_dir_all(format!("{}/certs", data.0)).unwrap();
-    data.write("certs/kafka.truststore.jks", "damaged");
-    assert!(is_refused(&data.0, ""));
 }
 
 /// A leader whose followers refuse its certificate would take records that it later drops.

@@ -25,7 +25,7 @@ use super::source::APACHE_LOG;
 use super::{check_writable, unwritable};
 use crate::ownership::{META, STAMP};
 use crate::refusal::Refusal;
-use crate::{controller, remedy, run_settings, waivers};
+use crate::{controller, remedy, run_settings};
 
 /// A file before its rename.
 const PART: &str = "migration.part";
@@ -233,8 +233,7 @@ impl Target {
         }
         let mut settings = run_settings::for_storage(config);
         (settings.cluster_id, settings.directory_id) = (Some(cluster_id.to_owned()), Some(id));
-        let formatted = corelog_drive::format(&settings);
-        formatted.map(|all| waivers::store_none(&all)).map_err(|error| remedy::of_run(&error, true))
+        corelog_drive::format(&settings).map(drop).map_err(|error| remedy::of_run(&error, true))
     }
 
     fn write_apache(

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use corelog_config::load::{ConfigFile, Flags, Loaded, Mode, Sources, UnknownNames, load_planned};
+use corelog_config::load::{ConfigFile, Flags, Loaded, Mode, Sources, UnknownNames, load};
 use corelog_config::machine::Machine;
 use corelog_config::origin::Origin;
 use corelog_config::problem::{Rejected, Wrong};
@@ -145,7 +145,7 @@ fn unprefixed(name: String) -> String {
 }
 
 pub(super) fn load_text(text: String) -> Result<Loaded, Rejected> {
-    load_planned(&Sources {
+    load(&Sources {
         mode: Mode::Production,
         file: Some(ConfigFile::in_format("server.properties", text, false)),
         environment: Vec::new(),
