@@ -3,11 +3,15 @@
 //! Clients, scripts and Kubernetes use the same prefix, so a variable that may not be meant for the
 //! broker never prevents a start.
 
+use std::path::Path;
+
 use super::entry::Entry;
 use super::kafka_only;
 use super::notice::{Detail, Notice};
 use super::origin::Origin;
+use super::problem::{Problem, Wrong};
 use super::security_names as names;
+use super::settings::Settings;
 use super::value::{Dialect, Raw};
 use super::{bitnami, image_variables, paths, table};
 
@@ -110,19 +114,15 @@ pub(super) fn opened_everywhere(listeners: Origin) -> Option<Notice> {
     is_default.then(|| Notice::warning(listeners, "listeners", why.to_owned()))
 }
 
-/// The warning for an entry that would start the broker empty while the directories of `current`
-/// have its data. Earlier releases ignored the variables, and `KAFKA_LOG_DIR` often names the
-/// directory of Kafka's log4j files.
-pub(super) fn hides_data(entry: &Entry, current: &str) -> Option<Notice> {
-    table::find_broker(&entry.name).filter(|setting| setting.name == "data.dir")?;
-    let used = paths::with_data(current)?;
-    let why = format!(
-        "ignored: {} has this broker's data, and `{}` has none; use --data-dir to start there",
-        used.display(),
-        entry.raw
-    );
-    let is_empty = paths::with_data(&entry.raw.to_string()).is_none();
-    is_empty.then(|| Notice::warning(entry.origin.clone(), &entry.name, why))
+/// The problem of a variable that would start the broker empty while `used` has its data.
+/// `KAFKA_LOG_DIR` often names the directory of Kafka's log4j files.
+pub(super) fn hidden_data(settings: &Settings, used: &Path) -> Option<Problem> {
+    let (origin, chosen) = (settings.origin("data.dir"), settings.text("data.dir"));
+    let is_kafkas = matches!(&origin, Origin::Environment(name) if name.starts_with(PREFIX));
+    let fault = format!("{} has this broker's data, and `{chosen}` has none", used.display());
+    let remedy = "remove this variable, or name the directory in --data-dir or CORELOG_DATA_DIR";
+    let wrong = Wrong::Unusable { fault, remedy };
+    (is_kafkas && paths::with_data(chosen).is_none()).then_some(Problem { origin, wrong })
 }
 
 /// Whether a variable tells a client where to connect.

@@ -1,6 +1,6 @@
 //! Loads the keys and login modules that a node's settings name, and words the errors.
 
-use std::net::{TcpListener, ToSocketAddrs};
+use std::net::ToSocketAddrs;
 
 use corelog_metadata::metadata::image::Address;
 use corelog_security::endpoint::{
@@ -11,7 +11,6 @@ use corelog_security::sasl::SaslServer;
 use corelog_security::tls::TlsServer;
 
 use crate::broker::Config;
-use crate::listener::optional_listener;
 use crate::load::Loaded;
 use crate::notice::Notice;
 use crate::problem::{Problem, Wrong};
@@ -24,18 +23,15 @@ use crate::services::Service;
 use crate::value::{HIDDEN, Value};
 
 /// Reads the files of all listeners and of the connections to other nodes. It adds warnings to
-/// `loaded`, and removes a single node's optional inter-broker listener if that cannot be opened.
+/// `loaded`.
 ///
 /// # Errors
 /// The first fault of each listener.
 pub fn load(loaded: &mut Loaded) -> Result<NodeSecurity, Vec<Problem>> {
     let Loaded { config, notices, .. } = loaded;
-    let optional = open_optional(config, notices);
     let (settings, mut problems) = (&config.security, Vec::new());
-    let mut listener = |of: &EndpointSettings| match &optional {
-        Some(loaded) if loaded.name == of.listener => loaded.clone(),
-        _ => or_problem(config, of, ListenerSecurity::load(of), &mut problems),
-    };
+    let mut listener =
+        |of: &EndpointSettings| or_problem(config, of, ListenerSecurity::load(of), &mut problems);
     let listeners: Vec<_> = settings.listeners.iter().map(&mut listener).collect();
     let controller_listeners = settings.controller_listeners.iter().map(&mut listener).collect();
     let http = match config.http_listener {
@@ -129,20 +125,6 @@ fn or_problem<T: Default>(
         }
         T::default()
     })
-}
-
-fn open_optional(config: &mut Config, notices: &mut Vec<Notice>) -> Option<ListenerSecurity> {
-    let name = optional_listener(config.settings())?;
-    let index = config.listeners.iter().position(|one| one.name == name)?;
-    let (of, bind) = (&config.security.listeners[index], &config.listeners[index].bind);
-    let host = if bind.host.is_empty() { "0.0.0.0" } else { &*bind.host };
-    let why = match (ListenerSecurity::load(of), TcpListener::bind((host, bind.port))) {
-        (Ok(loaded), Ok(_)) => return Some(loaded),
-        (Err(error), _) => config.security_problem(of, error).to_string(),
-        (_, Err(error)) => format!("{bind}: {error}"),
-    };
-    notices.extend(config.close_optional_listener(&why));
-    None
 }
 
 /// Warnings of listeners that let anybody in, or that receive passwords without encryption.

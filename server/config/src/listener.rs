@@ -6,7 +6,6 @@ use corelog_security::protocol::SecurityProtocol;
 use super::notice::Notice;
 use super::origin::Origin;
 use super::roles;
-use super::rows::service_settings;
 use super::settings::Settings;
 
 /// Whether an address stands for all those of the machine, so that it cannot be advertised.
@@ -119,16 +118,6 @@ pub(super) fn resolve(
     let protocols = protocol_map(settings.text("listener.security.protocol.map"));
     let mut advertised = specs(settings, "advertised.listeners");
     advertised.retain(|spec| !controllers.contains(&spec.name));
-    let optional = optional_listener(settings);
-    let is_optional = |spec: &ListenerSpec| optional.as_ref() == Some(&spec.name);
-    // It comes last, so that the first address stays that of clients whether or not it opens.
-    opened.sort_by_key(is_optional);
-    let mut for_brokers = Vec::new();
-    if opened_faults(&opened, &protocols).len() + advertised_faults(&advertised, &opened).len() > 0
-    {
-        for_brokers.extend(opened.extract_if(.., |spec| is_optional(spec)));
-        advertised.retain(|spec| !is_optional(spec));
-    }
 
     let mut faults = vec![
         ("listeners", opened_faults(&opened, &protocols)),
@@ -152,29 +141,10 @@ pub(super) fn resolve(
     }
     let listeners = opened.into_iter().map(|spec| listener(spec, &advertised, host_name)).collect();
     let notice = |spec: ListenerSpec| {
-        let whom = if is_optional(&spec) { "other brokers" } else { "Kafka's controllers" };
-        let why = format!("{} is for {whom} and is not opened", spec.name);
+        let why = format!("{} is for Kafka's controllers and is not opened", spec.name);
         Notice::new(settings.origin("listeners"), "listeners", why)
     };
-    Ok((listeners, for_controllers.into_iter().chain(for_brokers).map(notice).collect()))
-}
-
-/// The inter-broker listener of a single node on which nothing else is secured. Earlier releases
-/// left it closed, so a fault in its settings closes it and does not prevent the start.
-pub(super) fn optional_listener(s: &Settings) -> Option<String> {
-    let name = s.optional_text("inter.broker.listener.name")?.to_ascii_uppercase();
-    let is_plain = |name: &str| protocol(s, name).is_none_or(|it| it == "PLAINTEXT");
-    let controllers = controller_names(s);
-    let all = specs(s, "listeners").into_iter().map(|spec| spec.name);
-    let (own, others): (Vec<_>, Vec<_>) =
-        all.filter(|one| !controllers.contains(one)).partition(|one| *one == name);
-    let is_rest_open = !others.is_empty()
-        && others.iter().all(|other| is_plain(other))
-        && !roles::has_authorizer(s)
-        && s.text("http.security.protocol") == "PLAINTEXT"
-        && !service_settings::has_secured_protocol(|name| s.text(name));
-    (!roles::is_in_cluster(s) && !own.is_empty() && !is_plain(&name) && is_rest_open)
-        .then_some(name)
+    Ok((listeners, for_controllers.into_iter().map(notice).collect()))
 }
 
 /// `controller.listener.names`, upper case.

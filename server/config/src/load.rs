@@ -277,7 +277,7 @@ impl Loader {
     }
 
     fn value(&mut self, setting: &'static Setting, entry: &mut Entry) -> Result<Value, Wrong> {
-        self.notices.extend(paths::expand(setting, entry, self.home.as_deref())?);
+        paths::expand(setting, entry, self.home.as_deref())?;
         let Entry { name, raw, origin } = entry;
         let value = setting.parse(raw, Dialect::Suffixes);
         let value = value.map_err(|invalid| Wrong::bad_value(setting, name, raw, invalid))?;
@@ -417,7 +417,7 @@ impl Loader {
         }
         self.notice_what_has_no_effect();
         self.notices.extend(cleaner_threads::warning(&self.settings));
-        let closing = self.settle_security();
+        self.settle_security();
         let host_name = match sources.mode {
             Mode::Production => &sources.host_name,
             Mode::Dev => "localhost",
@@ -427,9 +427,8 @@ impl Loader {
             false => Err(self.problems),
         };
         match built.and_then(|built| core_plan::check_listeners(&built.0).map(|()| built)) {
-            Ok((mut config, notices)) => {
+            Ok((config, notices)) => {
                 self.notices.extend(notices);
-                self.notices.extend(closing.and_then(|why| config.close_optional_listener(&why)));
                 Ok(Loaded { config, notices: self.notices, alone })
             }
             Err(problems) => Err(Rejected { problems, notices: self.notices }),

@@ -129,7 +129,7 @@ pub(super) fn choose(
     notices: &mut Vec<Notice>,
 ) -> Option<Alone> {
     let choice = decide(settings, intent);
-    let mut added = Vec::from_iter(keep_node_id(settings, &choice));
+    let mut added = Vec::new();
     if let Choice::Single(Some(why)) | Choice::Kept(why) = &choice {
         let why = format!("this runs as a single node{why}");
         added.push(Notice::warning(settings.origin(ROLES), ROLES, why));
@@ -274,21 +274,6 @@ pub(super) fn without_zookeeper(s: &Settings, origin: Origin) -> Result<Notice, 
             Ok(Notice::warning(origin, ZOOKEEPER, why))
         }
     }
-}
-
-/// Releases that ignored Bitnami's variables gave a single node's directory another node id.
-fn keep_node_id(settings: &mut Settings, choice: &Choice) -> Option<Notice> {
-    let origin = Some(settings.origin("node.id")).filter(bitnami::is_origin)?;
-    let (Owner::EarlierRelease(path) | Owner::SingleNode(path)) = Owner::of_all(settings) else {
-        return None;
-    };
-    let meta = fs::read_to_string(path.join("meta.properties")).ok()?;
-    let id: i64 = meta.lines().find_map(|line| line.strip_prefix("node.id="))?.parse().ok()?;
-    (*choice != Choice::Cluster && id != settings.number("node.id")).then(|| {
-        settings.assign("node.id", Assigned { value: Value::Number(id), origin: origin.clone() });
-        let why = format!("ignored: {} has the data of the single node {id}", path.display());
-        Notice::warning(origin, "node.id", why)
-    })
 }
 
 /// Whether a bootstrap server seems not to be this node, as it is in Kafka's stock file.

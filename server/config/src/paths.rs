@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 
 use super::entry::Entry;
 use super::form;
-use super::notice::Notice;
 use super::problem::Wrong;
 use super::setting::{Form, Kind, Setting};
 use super::value::Raw;
@@ -19,44 +18,38 @@ pub(super) fn with_data(directories: &str) -> Option<PathBuf> {
 }
 
 /// Replaces a leading `~` with `home` in the paths of `entry`: a shell does not expand it in a
-/// file, in quotes or after a comma. A path that exists as it is written stays, with a warning: an
-/// earlier release may have put data there.
+/// file, in quotes or after a comma.
 ///
 /// # Errors
-/// A path starts with `~USER` or a variable, or with `~` when there is no `home`.
+/// A path starts with `~USER` or a variable, or with `~` when there is no `home`. A path with `~`
+/// also exists as it is written, so that expanding it could hide data.
 pub(super) fn expand(
     setting: &Setting,
     entry: &mut Entry,
     home: Option<&str>,
-) -> Result<Vec<Notice>, Wrong> {
+) -> Result<(), Wrong> {
     let (Kind::Text(Form::Path | Form::File | Form::Directories) | Kind::List(Form::Path)) =
         setting.kind
     else {
-        return Ok(Vec::new());
+        return Ok(());
     };
-    let Entry { name, raw, origin } = entry;
-    let mut notices = Vec::new();
-    let mut expand_one = |written: &str| {
+    let expand_one = |written: &str| {
         let path = written.trim();
         if !path.starts_with(['~', '$']) {
             return Ok(written.to_owned());
         }
-        if Path::new(path).exists() {
-            let why = format!("`./{path}` exists, so `{path}` is not expanded");
-            notices.push(Notice::warning(origin.clone(), name, why));
-            return Ok(written.to_owned());
-        }
         let rest = path.strip_prefix('~').filter(|rest| rest.is_empty() || rest.starts_with('/'));
+        let home = home.filter(|_| !Path::new(path).exists());
         let expanded = home.zip(rest).map(|(home, rest)| format!("{home}{rest}"));
         expanded.ok_or_else(|| Wrong::NotExpanded(path.to_owned()))
     };
-    let texts = match raw {
+    let texts = match &mut entry.raw {
         Raw::Plain(text) | Raw::Quoted(text) => std::slice::from_mut(text),
         Raw::List(items) => items.as_mut_slice(),
         _ => &mut [],
     };
     for text in texts {
-        *text = text.split(',').map(&mut expand_one).collect::<Result<Vec<_>, _>>()?.join(",");
+        *text = text.split(',').map(expand_one).collect::<Result<Vec<_>, _>>()?.join(",");
     }
-    Ok(notices)
+    Ok(())
 }

@@ -39,8 +39,6 @@ pub struct Remote {
 pub struct StoreConfig {
     pub location: Location,
     pub timeout_ms: u64,
-    /// Whether only Kafka's settings ask for the store. Earlier releases ignored those.
-    pub is_implied: bool,
 }
 
 /// Where the objects are.
@@ -134,7 +132,6 @@ pub(super) fn store(s: &Settings) -> Option<StoreConfig> {
     Some(StoreConfig {
         location: s.bool(ENABLE).then(|| location(s))?.ok()?,
         timeout_ms: s.count("remote.log.storage.request.timeout.ms"),
-        is_implied: text(s, URL).is_none() && s.number(BACKUP) < 0,
     })
 }
 

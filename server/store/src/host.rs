@@ -14,7 +14,6 @@ use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::tiering::TieringCommand;
 use corelog_core::metadata::{Command, Outcome};
 use corelog_core::remote::catalog::{Catalog, Input, Output, Problem, Settings, encode_snapshot};
-use corelog_core::tiered;
 use corelog_drive::{ObjectStore, random_id};
 use corelog_metrics::monitor::Monitor;
 use corelog_metrics::store::UNSAVED_METADATA_MS;
@@ -51,7 +50,6 @@ pub fn host_catalog(
         monitor,
         gate,
         findings,
-        is_needed: config.store.as_ref().is_some_and(|store| !store.is_implied),
         started: time::Instant::now(),
         answers: JoinSet::new(),
     };
@@ -76,8 +74,6 @@ struct Host {
     monitor: Arc<Monitor>,
     gate: watch::Sender<Gate>,
     findings: watch::Sender<Vec<Finding>>,
-    /// An implied store makes the cluster unhealthy only once a topic is tiered.
-    is_needed: bool,
     started: time::Instant,
     answers: JoinSet<Input>,
 }
@@ -122,11 +118,7 @@ impl Host {
     }
 
     async fn tick(&mut self) -> Input {
-        let Some(image) = self.monitor.image().await else { return Input::Tick };
-        if !self.is_needed && !self.findings.borrow().is_empty() {
-            self.is_needed = image.topics().any(|topic| tiered::is_tiered(topic));
-        }
-        Input::Image(image)
+        self.monitor.image().await.map_or(Input::Tick, Input::Image)
     }
 
     fn perform(&mut self, output: Output) {
@@ -172,7 +164,7 @@ impl Host {
     fn finding(&self, problem: &Problem) -> Finding {
         let text = format!("{}: {}", self.store.url(), as_clause(problem.summary()));
         let finding = Finding::note(FINDING, text, as_clause(problem.remedy()));
-        Finding { is_fault: problem.is_fault() && self.is_needed, ..finding }
+        Finding { is_fault: problem.is_fault(), ..finding }
     }
 }
 

@@ -79,14 +79,12 @@ fn a_file_that_is_accepted_has_its_effect() {
         ("plugins.properties", &plugins, default, 604_800_000, "plugin.setting300: not a setting"),
         ("negative-retention.properties", "log.retention.ms=-2\n", default, -1, ""),
         ("tilde.toml", "data.dir = \"~/data\"\n", "home/data", 604_800_000, ""),
-        ("earlier.toml", "data.dir = \"~/old\"\n", "~/old", 604_800_000, "`./~/old` exists"),
         ("quotes.properties", "log.dirs=\"a\"\n", "\"a\"", 604_800_000, "quotes are part of"),
         ("flat.yaml", "log.dirs: wanted\nlog.retention.ms: 5\n", "wanted", 5, ""),
         ("server.conf", "log.dirs=wanted\nlog.retention.ms=1s\n", "wanted", 1000, ""),
     ] {
         let directory = Directory::new();
         fs::write(directory.0.join(name), text).expect("writable");
-        fs::create_dir_all(directory.0.join("~/old")).expect("writable");
         let report = printed(run(command(&directory, &["config", "check", name]), b""));
         assert!(report.contains(warning) && report.ends_with("ok\n"), "{report}");
         assert_eq!(report.contains("warning: "), !warning.is_empty(), "{report}");
@@ -98,6 +96,14 @@ fn a_file_that_is_accepted_has_its_effect() {
         assert!(shown.starts_with(&format!("retention.ms = {retention} ")), "{name}: {shown}");
         assert!(broker.terminate().1.contains(warning), "{name}");
     }
+}
+
+#[test]
+fn a_tilde_does_not_hide_a_directory_of_that_name() {
+    let directory = Directory::new();
+    fs::write(directory.0.join("c.toml"), "data.dir = '~/old'").expect("writable");
+    fs::create_dir_all(directory.0.join("~/old")).expect("writable");
+    refused(&run(start(&directory, "c.toml"), b""), 2, &["or `./~/old` for a directory"]);
 }
 
 #[test]
@@ -113,7 +119,7 @@ fn a_misspelt_name_is_refused_with_strict() {
 
 #[test]
 fn a_kafka_variable_does_not_hide_the_data_of_an_earlier_start() {
-    for (file, variable, value, warning) in [
+    for (file, variable, value, refusal) in [
         ("", "KAFKA_LOG_DIR", "new", "corelog-data has this broker's data"),
         ("data.dir = 'old'", "KAFKA_LOG_DIRS", "new", "old has this broker's data"),
         ("data.dir = 'old'", "KAFKA_LOG_DIRS", "new,old", ""),
@@ -126,9 +132,12 @@ fn a_kafka_variable_does_not_hide_the_data_of_an_earlier_start() {
 
         let mut again = start(&directory, "c.toml");
         again.env(variable, value);
-        let broker = BrokerProcess::spawn(again);
-        assert!(printed(broker.ask(&["topic", "list"])).contains("kept"), "{variable}={value}");
-        assert_eq!(directory.0.join("new").exists(), warning.is_empty(), "{variable}={value}");
-        assert!(broker.terminate().1.contains(warning), "{variable}={value}");
+        if refusal.is_empty() {
+            let broker = BrokerProcess::spawn(again);
+            assert!(printed(broker.ask(&["topic", "list"])).contains("kept"), "{value}");
+        } else {
+            refused(&run(again, b""), 2, &[variable, refusal]);
+        }
+        assert_eq!(directory.0.join("new").exists(), refusal.is_empty(), "{variable}={value}");
     }
 }

@@ -1,5 +1,7 @@
 //! The loader's rules for the variables and mounts of Kafka's container images.
 
+use std::path::PathBuf;
+
 use super::{Loader, Names};
 use crate::container::{self, Volumes};
 use crate::entry::Entry;
@@ -9,7 +11,7 @@ use crate::origin::Origin;
 use crate::patterns::is_among;
 use crate::problem::{Problem, Wrong};
 use crate::security_names as names;
-use crate::{bitnami, jvm, kafka_environment, roles, table, wurstmeister};
+use crate::{bitnami, jvm, kafka_environment, paths, roles, table, wurstmeister};
 
 /// The facts about a node's sources that later steps need.
 #[derive(Default)]
@@ -23,12 +25,14 @@ pub(super) struct Context {
     /// The place of `zookeeper.connect`.
     pub(super) zookeeper: Option<Origin>,
     volumes: Volumes,
+    /// A directory with data that the file, the default, a volume or `KAFKA_LOG_DIR` names.
+    used_directory: Option<PathBuf>,
 }
 
 impl Loader {
     /// The image appends these to the file, so they replace its values, with exceptions: its
-    /// `log.dirs` outranks `log.dir`, a directory with data is not left for one without, and its
-    /// listeners are not opened on more addresses. The file of Corelog's image only has defaults.
+    /// `log.dirs` outranks `log.dir`, and its listeners are not opened on more addresses. The file
+    /// of Corelog's image only has defaults.
     pub(super) fn kafka_environment(&mut self, environment: &Environment) {
         let mut environment = environment.to_vec();
         self.problems.extend(bitnami::read_files(&mut environment));
@@ -36,7 +40,6 @@ impl Loader {
         self.notices.extend(notices);
         self.context.has_broker_variables = kafka_environment::is_of_broker(&entries);
         self.context.is_kafkas |= self.context.has_broker_variables;
-        self.keep_log_dir(&mut entries);
         self.drop_twins(&mut entries);
         entries.extend(jvm::entries(&environment, self.context.is_kafkas));
         self.provide(&mut entries, &environment);
@@ -45,14 +48,14 @@ impl Loader {
             self.context.volumes = Volumes::find();
             self.problems.extend(container::unread_files(&environment));
         }
-        if self.context.volumes.adopt(&mut self.settings, &entries) || !self.is_default("data.dir")
-        {
+        let is_adopted = self.context.volumes.adopt(&mut self.settings, &entries);
+        let mut named =
+            entries.iter().filter(|it| it.name == "log.dir").map(|it| it.raw.to_string());
+        self.context.used_directory = paths::with_data(self.settings.text("data.dir"))
+            .or_else(|| named.find_map(|path| paths::with_data(&path)));
+        if is_adopted || !self.is_default("data.dir") {
             entries.retain(|entry| !self.is_outranked(entry));
         }
-        entries.retain(|entry| {
-            let notice = kafka_environment::hides_data(entry, self.settings.text("data.dir"));
-            notice.map(|notice| self.notices.push(notice)).is_none()
-        });
         if self.is_default("listeners") && entries.iter().all(|entry| entry.name != "listeners") {
             let derived = kafka_environment::default_listeners(&entries);
             entries.extend(derived.filter(|it| !self.is_port_mapping(it, &environment)));
@@ -69,18 +72,6 @@ impl Loader {
             && listeners.starts_with("PLAINTEXT://")
             && !listeners.contains(',')
             && environment.iter().all(|(name, _)| name != "KAFKA_ZOOKEEPER_CONNECT")
-    }
-
-    /// Release 0.2.0 ignores Bitnami's variables, so they must not hide data in `KAFKA_LOG_DIR`.
-    fn keep_log_dir(&mut self, entries: &mut Vec<Entry>) {
-        let is_plain = |it: &&Entry| it.name == "log.dir" && !bitnami::is_origin(&it.origin);
-        if let Some(used) = entries.iter().find(is_plain).map(|it| it.raw.to_string()) {
-            entries.retain(|entry| {
-                let notice = kafka_environment::hides_data(entry, &used);
-                let notice = notice.filter(|_| bitnami::is_origin(&entry.origin));
-                notice.map(|notice| self.notices.push(notice)).is_none()
-            });
-        }
     }
 
     /// Whether a setting has the default of the table or of Corelog's image.
@@ -141,9 +132,13 @@ impl Loader {
         }
     }
 
-    /// Chooses the kind of node, and refuses the ZooKeeper cluster or JVM options that it lacks.
+    /// Chooses the kind of node, and refuses the data, the ZooKeeper cluster or the JVM options
+    /// that it would lack.
     pub(super) fn choose_mode(&mut self, intent: Intent) -> Option<Alone> {
-        let Context { environment, is_kafkas, zookeeper, .. } = &self.context;
+        let Context { environment, is_kafkas, zookeeper, used_directory, .. } = &self.context;
+        if let Some(used) = used_directory {
+            self.problems.extend(kafka_environment::hidden_data(&self.settings, used));
+        }
         let lone = zookeeper.clone().map(|origin| mode::without_zookeeper(&self.settings, origin));
         let alone = mode::choose(&mut self.settings, intent, &mut self.notices);
         match lone.filter(|_| !roles::is_in_cluster(&self.settings)) {

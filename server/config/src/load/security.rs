@@ -1,13 +1,11 @@
 //! The loader's rules for security settings: secrets stay hidden, and a fault in a setting that
-//! no secured listener reads is a warning, since earlier releases ignored such settings.
+//! no secured listener reads is a warning, since Kafka does not read such a setting either.
 
 use corelog_security::endpoint::EndpointSettings;
 use corelog_security::protocol::SecurityProtocol;
 
 use super::{Loader, Names, unknown};
-use crate::broker::Config;
 use crate::entry::Entry;
-use crate::listener::optional_listener;
 use crate::notice::Notice;
 use crate::origin::Origin;
 use crate::problem::{Problem, Wrong};
@@ -86,15 +84,12 @@ impl Loader {
     }
 
     /// Adds the notices of security settings, and turns each postponed fault into a problem or a
-    /// warning. Returns the reason to leave the optional listener closed, if there is one.
-    pub(super) fn settle_security(&mut self) -> Option<String> {
+    /// warning.
+    pub(super) fn settle_security(&mut self) {
         self.notices.extend(review::notices(&self.settings));
-        let optional = optional_listener(&self.settings);
-        let mut required = review::in_use(&self.settings);
-        required.retain(|one| Some(&one.listener) != optional.as_ref());
+        let required = review::in_use(&self.settings);
         let is_secured = roles::has_authorizer(&self.settings)
             || required.iter().any(|one| one.protocol != SecurityProtocol::Plaintext);
-        let mut closing = None;
         for (name, problem) in std::mem::take(&mut self.security_problems) {
             let applies = |listener: &str| {
                 names::prefixed(&name).is_none() || name.starts_with(&names::prefix(listener))
@@ -103,13 +98,9 @@ impl Loader {
                 self.problems.push(problem);
                 continue;
             }
-            if optional.as_deref().is_some_and(applies) {
-                closing.get_or_insert_with(|| format!("see {}", problem.origin));
-            }
             let why = format!("ignored, since no secured listener needs it: {}", problem.wrong);
             self.notices.push(Notice::warning(problem.origin, &name, why));
         }
-        closing
     }
 }
 
@@ -178,16 +169,4 @@ fn nearest(name: &str) -> Option<String> {
         Some(format!("{}{found}", &name[..at]))
     };
     starts.filter(|at| ["ssl", "sasl"].iter().any(|it| name[*at..].starts_with(it))).find_map(near)
-}
-
-impl Config {
-    /// Leaves a single node's optional inter-broker listener closed, and returns the warning.
-    pub(crate) fn close_optional_listener(&mut self, cause: &str) -> Option<Notice> {
-        let name = optional_listener(self.settings())?;
-        let index = self.listeners.iter().position(|one| one.name == name)?;
-        self.listeners.remove(index);
-        self.security.listeners.remove(index);
-        let why = format!("{name} is for other brokers and is not opened: {cause}");
-        Some(Notice::warning(self.settings().origin("listeners"), "listeners", why))
-    }
 }

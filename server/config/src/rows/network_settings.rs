@@ -30,10 +30,7 @@ pub(crate) const NETWORK: &[Setting] = &[
          them. Brokers and other voters use the first, which a node in `controller.quorum.voters` \
          advertises as it is listed there.",
     ),
-    row("inter.broker.listener.name", Kind::Text(Form::Any)).doc(
-        "The listener for other brokers. If it is all that a single node secures, a fault in \
-         its settings leaves it closed and does not prevent the start.",
-    ),
+    row("inter.broker.listener.name", Kind::Text(Form::Any)).doc("The listener for other brokers."),
     row("socket.ipv6.enable", Kind::Bool).default("true").doc(
         "Whether an empty host and `0.0.0.0` include IPv6, also in `http.listener`. \
          `-Djava.net.preferIPv4Stack=true` in `KAFKA_OPTS` turns it off too.",

@@ -107,12 +107,3 @@ pub(crate) const SERVICES: &[Setting] = &[
          The process that runs the mirrors may take as much again.",
     ),
 ];
-
-/// Whether a service is on, and its protocol is set to one with TLS or SASL. The row of a protocol
-/// follows that of its listener.
-pub(crate) fn has_secured_protocol<'a>(value_of: impl Fn(&'static str) -> &'a str) -> bool {
-    let mut pairs = SERVICES.windows(2).filter(|rows| rows[1].kind == PROTOCOLS);
-    pairs.any(|rows| {
-        value_of(rows[0].name) != "off" && !["auto", "PLAINTEXT"].contains(&value_of(rows[1].name))
-    })
-}

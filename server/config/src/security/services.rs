@@ -172,9 +172,9 @@ fn certificate_model(all: &[Model]) -> Option<&EndpointSettings> {
 
 /// The broker's listeners, the best model for a service on `address` first.
 fn models(s: &Settings, address: &Address) -> Vec<Model> {
-    let (controllers, optional) = (listener::controller_names(s), listener::optional_listener(s));
+    let controllers = listener::controller_names(s);
     let mut specs = listener::specs(s, "listeners");
-    specs.retain(|it| !controllers.contains(&it.name) && Some(&it.name) != optional.as_ref());
+    specs.retain(|it| !controllers.contains(&it.name));
     let between_brokers = roles::is_in_cluster(s).then(|| cluster::inter_broker_listener(s));
     let mut ranked = Vec::from_iter(specs.iter().map(|spec| {
         let endpoint = endpoint(s, &spec.name);

@@ -79,24 +79,27 @@ fn a_services_variables_are_honoured_or_refused() {
 }
 
 #[test]
-fn a_single_nodes_directory_opens_with_the_variables_that_its_release_ignored() {
+fn bitnamis_variables_neither_grow_nor_hide_a_single_nodes_directory() {
     let data = Directory::new("released");
     for roles in ["", "process.roles=broker,controller"] {
         data.write("meta.properties", &format!("corelog.format=6\nnode.id=1\n{roles}\n"));
         for variables in [
             [BITNAMI, THREE],
-            [BITNAMI, "CFG_CONTROLLER_QUORUM_VOTERS=2@n2:9093 CFG_LOG_DIRS=/nowhere"],
+            [BITNAMI, "CFG_CONTROLLER_QUORUM_VOTERS=2@n2:9093"],
             ["CFG_PROCESS_ROLES=broker CFG_NODE_ID=4", THREE],
             [ZOOKEEPER, "DEFAULT_REPLICATION_FACTOR=3"],
         ] {
             let Loaded { config, notices, .. } = accepted(service(&data.0, &variables));
-            assert_eq!((config.node_id, config.cluster, config.cluster_id), (1, None, None));
+            assert_eq!((config.cluster, config.cluster_id), (None, None));
             assert_eq!(config.data_dirs[0].to_str(), Some(&*data.0));
             assert!(notices.iter().any(|one| one.why.contains(" runs a")), "{notices:?}");
         }
     }
     let both = [("KAFKA_LOG_DIR", &*data.0), ("KAFKA_CFG_LOG_DIRS", "/nowhere")];
-    assert_eq!(accepted(loaded((None, &both, &[]))).config.data_dirs, [PathBuf::from(&data.0)]);
+    for outcome in [loaded((None, &both, &[])), service(&data.0, &["CFG_LOG_DIRS=/nowhere"])] {
+        assert!(refused(outcome).contains("has this broker's data, and `/nowhere` has none"));
+    }
+    accepted(loaded((None, &both, &["data.dir=/nowhere"])));
 }
 
 #[test]

@@ -18,7 +18,7 @@ fn settings_give_a_store_or_a_reason() {
         ("~system.enable=true", "own", ""),
         ("~system.enable=true ^bucket.name=b ^endpoint.url=http://h", "S3 b corelog/http://h", ""),
         ("~system.enable=false ~url=s3://b", "none", "tiered storage is off"),
-        // Earlier releases started with these.
+        // Kafka's files have these.
         ("^bucket.name=b", "none", ""),
         ("~system.enable=true CLUSTER", "none", "has no default in a cluster"),
         ("~system.enable=true ^bucket.name=<b>", "none", "invalid bucket"),

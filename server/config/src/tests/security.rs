@@ -198,7 +198,7 @@ fn mistakes_are_errors_or_warnings() {
         (&acls, BROKER, "warning", "as User:ANONYMOUS, which is no super user"),
         (&secured_broker, "", "error", "listener SASL_SSL does not offer \"GSSAPI\""),
         (&secured_broker, "", "error", "the controllers' listener CONTROLLER has no security"),
-        // Earlier releases started with these.
+        // No listener reads these.
         ("", "principal.builder.class=a.B", "warning", "cannot be honoured"),
         ("", "connections.max.reauth.ms=soon", "warning", "no secured listener needs it"),
         (PROVIDER, "ssl.key.password=${vault:a:b}", "warning", "a.Vault is not loaded"),
@@ -347,10 +347,9 @@ fn keys_are_loaded_and_open_listeners_are_warned_of() {
                    listener.name.ssl.ssl.keystore.location=/nowhere/b";
     let acls =
         format!("{two}sasl.enabled.mechanisms=X\nauthorizer.class.name={STANDARD_AUTHORIZER}");
-    let table: [(&str, &[&str]); 8] = [
-        (&format!("{two}{scram}"), &["[PLAINTEXT IN]"]),
-        (&format!("{two}sasl.enabled.mechanisms=X"), &["[PLAINTEXT]", "IN is for other brokers"]),
-        (&format!("{two}{scram}sasl.login.class=a.B"), &["[PLAINTEXT]", "is not opened: see"]),
+    let table: [(&str, &[&str]); 7] = [
+        (&format!("{two}{scram}"), &["[IN PLAINTEXT]"]),
+        (&format!("{two}sasl.enabled.mechanisms=X"), &["mechanisms: ", "(listener IN); "]),
         (&acls, &["server.properties:4: sasl.enabled.mechanisms: ", "(listener IN); "]),
         (missing, &["server.properties:3: listener.name.ssl.ssl.keystore.location: ", "/nowhere"]),
         ("listeners=:1", &["warning: server.properties:1: listeners: PLAINTEXT on :1 has no auth"]),
@@ -362,6 +361,8 @@ fn keys_are_loaded_and_open_listeners_are_warned_of() {
         assert!(expected.iter().all(|words| said.contains(words)), "{text}: {said}");
     }
     assert_eq!(opened(properties("")), "[PLAINTEXT] ok\n");
+    let class = format!("{two}{scram}sasl.login.class=a.B");
+    assert!(refused(loaded((Some(("s.properties", &class)), &[], &[]))).contains("honoured"));
 }
 
 #[test]
