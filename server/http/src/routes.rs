@@ -1,6 +1,6 @@
 //! The paths, and what each answers. None changes anything.
 
-use std::sync::{Arc, Once};
+use std::sync::Arc;
 
 use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
@@ -64,13 +64,12 @@ async fn ready(
 ) -> Result<Response, Unhealthy> {
     let query = query.unwrap_or_default();
     let values = |key: &'static str| query.split('&').filter_map(move |one| one.strip_prefix(key));
-    // A probe that was written for an earlier release may have any parameter, and must still pass.
+    // Ignoring a misspelt check would let a rolling restart go on too early.
     if values("include=").any(|included| included != Check::Replicas.name()) {
-        static WARNING: Once = Once::new();
-        WARNING.call_once(|| tracing::warn!("/readyz ignores any `include` but `replicas`"));
+        return Ok((StatusCode::BAD_REQUEST, "`include` takes only `replicas`.\n").into_response());
     }
     let mut problems = collector.problems().await?;
-    if values("include=").any(|included| included == Check::Replicas.name()) {
+    if values("include=").next().is_some() {
         problems.extend(collector.replicas_problem().await?);
     }
     for excluded in values("exclude=") {

@@ -40,7 +40,7 @@ fn a_restarted_broker_is_ready_once_its_replicas_are_in_sync() {
     let (status, body) = get(&http[2], IN_SYNC);
     assert!(status == 503 && body.contains("the replica of t-0 is not in sync"), "{body}");
     assert_eq!(get(&http[2], "/readyz?exclude=running").0, 200);
-    assert_eq!(get(&http[2], "/readyz?include=replica").0, 200);
+    assert_eq!(get(&http[2], "/readyz?include=replica").0, 400);
     assert_eq!([get(&http[0], IN_SYNC).0, get(&http[1], IN_SYNC).0], [200, 200]);
 
     set("config set broker 3 follower.replication.throttled.rate=1000000000");
