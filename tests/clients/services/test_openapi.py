@@ -33,7 +33,6 @@ def explore(node, service, **known):
     command += ["run", f"{node.web(service).url}/openapi.json", "--seed", SEED]
     command += ["--max-examples", EXAMPLES] if EXAMPLES else QUICK
     variables = os.environ | known | {"PASSWORD": PASSWORDS["admin"], "NO_PROXY": "127.0.0.1"}
-    variables["SCHEMATHESIS_HOOKS"] = str(HERE / "openapi/hooks.py")
     with open(log, "w") as output:
         options = {"cwd": node.site.directory, "env": variables, "stderr": subprocess.STDOUT}
         status = subprocess.run(command, stdout=output, **options).returncode

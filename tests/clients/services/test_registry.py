@@ -185,12 +185,8 @@ def modes():
         ("PUT /mode/new", {"mode": "readonly"}, {"mode": "READONLY"}),
         ("PUT /mode/new", {"mode": None}, {"mode": None}),
         ("GET /mode/new", 40409),
-        # A null mode ignores `force`, as in release 0dccbc55.
-        ("PUT /mode/new", {"mode": "READONLY"}, {"mode": "READONLY"}),
-        ("PUT /mode/new?force=maybe", {"mode": None}, {"mode": None}),
-        ("GET /mode/new", 40409),
         ("PUT /mode", {"mode": "READONLY"}, {"mode": "READONLY"}),
-        ("PUT /mode?force=1", {"mode": None}, {"mode": None}),
+        ("PUT /mode?force=true", {"mode": None}, {"mode": None}),
         ("GET /mode", {"mode": "READWRITE"}),
     ]
 
@@ -401,6 +397,7 @@ def test_bad_input(site):
         ("PUT /mode/registry-bad", {"mode": "FORWARD"}, 42204),
         ("PUT /mode/registry-bad", {}, 42204),
         ("PUT /mode/registry-bad?force=maybe", {"mode": "READWRITE"}, 400),
+        ("PUT /mode/registry-bad?force=maybe", {"mode": None}, 400),
         ("PUT /subjects", 405),
         ("GET /exporters", 404),
         ("POST /subjects/a/versions/1/tags", 404),

@@ -88,10 +88,11 @@ pub(super) async fn mode(call: &Call) -> Reply {
     json(json!({"mode": mode}))
 }
 
-/// A null deletes the mode, and ignores `force`: existing clients may send any value with it.
+/// A null deletes the mode.
 pub(super) async fn set_mode(call: &Call) -> Reply {
     let scope = mode_changeable(call).await?;
     subject::check_scope(&scope)?;
+    let force = call.flag("force")?;
     let mode = match call.json::<Value>()?.get("mode") {
         Some(Value::Null) => {
             return match delete_mode(call).await {
@@ -104,7 +105,6 @@ pub(super) async fn set_mode(call: &Call) -> Reply {
     if mode == Mode::Import {
         call.access().require(Operation::AlterConfigs, "").await?;
     }
-    let force = call.flag("force")?;
     let what = format!("set the mode of {} to {}", describe(&scope), config::name(mode));
     let decide = move |all: &Catalog| settings::set_mode(&all.read(), &scope, mode, force);
     call.registry.change(&call.caller, decide, |_| what).await?;
