@@ -13,13 +13,11 @@ use std::sync::Arc;
 use corelog_core::group::name::partition_of;
 use corelog_core::id::{Instant, LeaderEpoch, PartitionIndex, TopicPartition};
 use corelog_core::metadata::Topic;
+use corelog_drive::SILENCE_MS;
 
 /// Requests that arrive this soon after a refused one were delayed with it. Clients wait about
 /// 100 ms before a retry.
 const BURST_MS: u64 = 50;
-
-/// The silence after which a coordinator may have timed out.
-const SILENCE_MS: u64 = 1_000;
 
 /// A coordinator's partition and its leader epoch.
 type Coordinator = (TopicPartition, LeaderEpoch);

@@ -19,8 +19,8 @@ const STALLED_WHEN_SHORT_MS: u64 = 1_000;
 /// Milliseconds that the requests of a peer that has hung up still have.
 const HUNG_UP_MS: u64 = 1_000;
 
-/// Milliseconds without a response after which a peer that hangs up may have timed out.
-const ABANDONED_MS: u64 = 1_000;
+/// Milliseconds without a response after which a peer may have timed out.
+pub const SILENCE_MS: u64 = 1_000;
 
 /// What a connection's receiving half does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -266,12 +266,15 @@ impl ConnectionState {
 
     /// Milliseconds since the peer was last sent something.
     pub(crate) fn silent_ms(&self) -> u64 {
-        self.clock.instant().ms_since(self.sent_flow.moved_at.get())
+        self.silent_ms_at(self.clock.instant())
+    }
+
+    fn silent_ms_at(&self, now: Instant) -> u64 {
+        now.ms_since(self.sent_flow.moved_at.get())
     }
 
     fn note_abandonment(&self, now: Instant) {
-        let silent_ms = now.ms_since(self.sent_flow.moved_at.get());
-        if silent_ms >= ABANDONED_MS && self.transport.has_hung_up() {
+        if self.silent_ms_at(now) >= SILENCE_MS && self.transport.has_hung_up() {
             self.was_abandoned.set(true);
         }
     }

@@ -1,10 +1,10 @@
 //! The topic configs that say which mirror writes a topic, or has sealed it.
 
 use std::collections::BTreeMap;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use corelog_config::mirror::{FAILOVERS, SEALED_LOSSES};
 use corelog_core::mirror::{ADOPTED, NAME, SEALED, SEALED_ENDS, SOURCE, Seal};
+use corelog_security::clock::now_ms;
 
 use super::stored::Stored;
 use crate::client::{Cluster, Connection, Topic, topics_at};
@@ -82,7 +82,7 @@ impl Marks {
 
     /// A value of `mirror.adopted` that the topic has not had.
     pub(super) fn next_adoption(&self) -> Option<String> {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+        let now = u128::from(now_ms().unsigned_abs());
         let last = self.adopted.as_ref().and_then(|time| time.trim().parse::<u128>().ok());
         Some(last.map_or(now, |last| now.max(last + 1)).to_string())
     }

@@ -1,8 +1,8 @@
 //! The certificates that the node uses, and the results of their reloads.
 
 use std::collections::BTreeMap;
-use std::time::{SystemTime, UNIX_EPOCH};
 
+use corelog_security::clock::now_ms;
 use corelog_security::tls::Expiry;
 
 /// Empty on a node without TLS.
@@ -27,8 +27,7 @@ impl Certificates {
 
     /// The seconds until the first of the node's own certificates or their issuers expires.
     pub(crate) fn seconds_left(&self) -> Option<i64> {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         let own = self.expiries.values().filter(|one| one.is_in_own_chain);
-        Some(own.map(|one| one.not_after).min()?.saturating_sub_unsigned(now))
+        Some(own.map(|one| one.not_after).min()?.saturating_sub(now_ms() / 1000))
     }
 }

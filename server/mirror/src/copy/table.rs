@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use corelog_client::nonblocking::{Broker, Client};
 use corelog_config::mirror::State;
 use corelog_metadata::mirror::{ADOPTED, SOURCE};
+use corelog_security::clock::now_ms;
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 use tokio::sync::Notify;
@@ -114,14 +114,13 @@ pub(super) struct Table {
 
 impl Shared {
     pub(super) fn new(local: Client) -> Arc<Shared> {
-        let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         let table = Table::default();
         Arc::new(Shared {
             signals: table.signals.clone(),
             table: Mutex::new(table),
             local,
             budget: Budget::of_mirror(budget::of_process()),
-            started: (Instant::now(), wall.as_millis() as Millis),
+            started: (Instant::now(), now_ms()),
         })
     }
 

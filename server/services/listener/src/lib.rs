@@ -44,6 +44,6 @@ pub use memory::{
 pub use origin::OriginPolicy;
 pub use rights::{Right, Rights};
 pub use stage::Stage;
-pub use tenant::{Tenant, spawn, spawn_ahead};
+pub use tenant::{ANONYMOUS, Tenant, spawn, spawn_ahead};
 pub use visitor::{LoginBy, Visitor};
 pub use workers::Workers;

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use corelog_client::nonblocking::Caller;
 use tokio::task::JoinHandle;
 
-const ANONYMOUS: &str = "User:ANONYMOUS";
+/// The user of all clients without a login.
+pub const ANONYMOUS: &str = "User:ANONYMOUS";
 
 tokio::task_local! {
     static CURRENT: RefCell<Tenant>;

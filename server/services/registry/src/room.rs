@@ -1,6 +1,7 @@
 //! How much the registry may hold, and how users and subjects share that room.
 
 use corelog_base::finding::Finding;
+use corelog_http_listener::ANONYMOUS;
 
 use crate::error::{Code, Result};
 use crate::record::{Key, Raw};
@@ -10,9 +11,6 @@ use crate::state::ledger::{Ledger, record_bytes};
 pub const FINDING: &str = "registry_memory";
 
 const REMEDY: &str = "delete unused versions permanently, or raise services.memory.bytes";
-
-/// Without logins all clients are this user, who has no share to keep to.
-const ANONYMOUS: &str = "User:ANONYMOUS";
 
 /// The least memory beside the records: for the process itself, a fetch, and one record's parsing.
 const SPARE_BYTES: u64 = 64 << 20;
@@ -60,6 +58,7 @@ impl Room {
     fn admit_bytes(self, ledger: &Ledger, user: &str, subject: &str, more: usize) -> Result<()> {
         let free = self.writable.saturating_sub(ledger.total() + more);
         let (of_subject, of_user) = (ledger.of_subject(subject), ledger.of_user(user));
+        // Without logins all clients are one user, who has no share to keep to.
         let (who, held) = if more > free {
             ("The registry is full".to_owned(), ledger.total())
         } else if of_subject + more > free {

@@ -23,7 +23,7 @@ use super::chunk_reads::{ChunkReads, ReadId};
 use super::file_range::{FileRange, MIN_SPLICE_BYTES};
 use super::read_ahead::ReadAhead;
 use super::read_pace::DiskLoad;
-use super::shared_ranges::SharedRanges;
+use super::shared_ranges::{SHORT_PART_BYTES, SharedRanges};
 use super::verified::VerifiedRanges;
 use crate::memory::budget::Budget;
 use crate::memory::fetch_memory::CHUNK_BYTES;
@@ -144,7 +144,7 @@ impl Loads {
         while let Some(part) = self.shared.get(range, at) {
             at += part.len() as u64;
             // A part is charged by its length, so a short one must not keep a whole buffer.
-            let is_short = part.len() < CHUNK_BYTES / 4;
+            let is_short = part.len() < SHORT_PART_BYTES;
             parts.push(if is_short { Bytes::copy_from_slice(&part) } else { part });
         }
         self.ahead.taken(range.segment, range.at..at, false);

@@ -24,6 +24,8 @@ const SWEEP_MS: u64 = 100;
 /// Readers of a segment that are at most so many bytes apart are neighbours.
 const NEAR_BYTES: u64 = 64 << 20;
 const MAX_BYTES: u64 = 256 << 20;
+/// A part below this length gets a buffer of its own, so that it does not keep a whole chunk.
+pub(super) const SHORT_PART_BYTES: usize = CHUNK_BYTES / 4;
 const MAX_FILES: usize = 1_024;
 /// Of one file.
 const MAX_READERS: usize = 64;
@@ -62,7 +64,7 @@ fn buffer_bytes<'a>(parts: impl Iterator<Item = &'a Bytes>) -> u64 {
         while let Some(next) = parts.next_if(|next| next.as_ptr().addr() == start + len) {
             len += next.len();
         }
-        total += if len < CHUNK_BYTES / 4 { len } else { len.next_multiple_of(CHUNK_BYTES) };
+        total += if len < SHORT_PART_BYTES { len } else { len.next_multiple_of(CHUNK_BYTES) };
     }
     total as u64
 }
