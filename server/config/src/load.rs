@@ -187,8 +187,6 @@ struct Loader {
     home: Option<String>,
     notices: Vec<Notice>,
     problems: Vec<Problem>,
-    /// Bad values in Kafka's sources that only stop some nodes of a cluster, by setting.
-    cluster_problems: Vec<(&'static str, Problem)>,
     /// Policy classes, which do not stop a node that is only a broker, by setting.
     policies: Vec<(String, Problem)>,
     /// Faults of security settings in Kafka's sources, by name. They count if one is in use.
@@ -248,10 +246,7 @@ impl Loader {
                 Ok(value) => value,
                 Err(wrong) => {
                     let problem = Problem { origin: entry.origin, wrong };
-                    match names.is_for_kafka() && mode::may_be_ignored(setting.name) {
-                        true => self.cluster_problems.push((setting.name, problem)),
-                        false => self.reject(entry.name, problem, names),
-                    }
+                    self.reject(entry.name, problem, names);
                     continue;
                 }
             };
@@ -402,12 +397,6 @@ impl Loader {
 
     fn finish(mut self, sources: &Sources, intent: Intent) -> Result<Loaded, Rejected> {
         let alone = self.choose_mode(intent);
-        for (name, problem) in std::mem::take(&mut self.cluster_problems) {
-            match mode::ignores(&self.settings, name) {
-                true => self.notices.push(mode::ignored(problem.origin, name)),
-                false => self.problems.push(problem),
-            }
-        }
         for (name, problem) in std::mem::take(&mut self.policies) {
             let why = "ignored: a policy applies only where the controllers' files name it";
             match is_in_cluster(&self.settings) && !is_controller(&self.settings) {

@@ -320,22 +320,8 @@ const JOIN: &str = ", since only one controller is listed; to join its cluster, 
 const GROW: &str = "to found a cluster with its data, stop it and run `corelog cluster grow` with \
                     these settings";
 
-/// Whether some nodes ignore this setting with any value: it takes no part in the choice.
-pub(super) fn may_be_ignored(name: &str) -> bool {
-    ![ROLES, SERVERS, VOTERS].contains(&name)
-        && CLUSTER.iter().chain(CONTROLLER).any(|row| row.name == name)
-}
-
-/// After the choice: whether this node ignores a setting that [`may_be_ignored`].
-pub(super) fn ignores(settings: &Settings, name: &str) -> bool {
-    match roles::is_for_controllers(name) {
-        true => !roles::is_controller(settings),
-        false => CLUSTER_WIDE.contains(&name) || !roles::is_in_cluster(settings),
-    }
-}
-
 /// The notice for a setting that this node ignores.
-pub(super) fn ignored(origin: Origin, name: &str) -> Notice {
+fn ignored(origin: Origin, name: &str) -> Notice {
     let why = if CLUSTER_WIDE.contains(&name) {
         "ignored: it counts only as a dynamic config of all brokers, which `corelog cluster` sets"
     } else if roles::is_for_controllers(name) {

@@ -67,7 +67,7 @@ fn settings_that_cannot_join_are_refused() {
 }
 
 #[test]
-fn only_a_cluster_broker_refuses_a_bad_value_of_a_cluster_setting() {
+fn every_node_refuses_a_bad_value_of_a_cluster_setting() {
     let table = [
         "replica.socket.timeout.ms=0",
         "offsets.topic.replication.factor=",
@@ -76,11 +76,11 @@ fn only_a_cluster_broker_refuses_a_bad_value_of_a_cluster_setting() {
     ];
     for line in table {
         let (name, _) = line.split_once('=').expect("a pair");
-        let notices = properties(line).notices;
-        assert!(notices.iter().any(|one| one.name == name && one.why.starts_with("ignored")));
-        let said =
-            refused(loaded((Some(("server.properties", &format!("{BROKER}{line}"))), &[], &[])));
-        assert!(said.contains(name), "{line}: {said}");
+        for base in ["", BROKER] {
+            let file = format!("{base}{line}");
+            let said = refused(loaded((Some(("server.properties", &file)), &[], &[])));
+            assert!(said.contains(name), "{file}: {said}");
+        }
     }
 }
 

@@ -202,7 +202,7 @@ fn a_session_that_is_set_to_kafkas_default_counts_for_both_roles() {
 
 #[test]
 fn other_nodes_ignore_the_controllers_settings_and_do_not_describe_them() {
-    let written = "auto.leader.rebalance.enable=true\nmetadata.max.idle.interval.ms=x\n\
+    let written = "auto.leader.rebalance.enable=true\nmetadata.max.idle.interval.ms=7\n\
                    leader.imbalance.check.interval.seconds=1";
     let broker = format!("process.roles=broker\nnode.id=1\n{OTHER}\n");
     let table = [
