@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
 # Installs what tests/clients needs into its cache, each part only when its pins changed.
 # Usage: client-tests.sh CACHE PART...
-# Parts: jars reference-jars java go python kcat ecosystem old-kafka avro services-python
-#        serializers console
+# Parts: jars reference-jars java go python kcat ecosystem old-kafka avro serializers console
 set -euo pipefail
 
 clients=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../tests/clients" && pwd)
@@ -69,26 +68,21 @@ install_go() {
 }
 
 install_python() {
-    current python "$clients/python/requirements.txt" && return
-    rm -rf "$cache/venv"
-    python3 -m venv "$cache/venv"
-    "$cache/venv/bin/pip" install --quiet --requirement "$clients/python/requirements.txt" >&2
-    stamped
-}
-
-# The list is complete. It leaves out grpcio, which the protoc of grpcio-tools does not need.
-install_services-python() {
-    current services-python "$clients/services/requirements.txt" && return
-    rm -rf "$cache/services-venv"
-    python3 -m venv "$cache/services-venv"
-    "$cache/services-venv/bin/pip" install --quiet --no-deps --no-compile \
+    if ! current python "$clients/python/requirements.txt"; then
+        rm -rf "$cache/venv"
+        python3 -m venv "$cache/venv"
+        "$cache/venv/bin/pip" install --quiet --requirement "$clients/python/requirements.txt" >&2
+        stamped
+    fi
+    # This list has the rest. It leaves out grpcio, which the protoc of grpcio-tools does not need.
+    current venv/services "$clients/services/requirements.txt" && return
+    "$cache/venv/bin/pip" install --quiet --no-deps --no-compile \
         --requirement "$clients/services/requirements.txt" >&2
     stamped
 }
 
 install_serializers() {
     local sources=$clients/services/serializers
-    install_services-python
     need go
     (cd "$sources/go" && go build -o "$cache/serializers-go" .) >&2
     "$clients/js/install" "$cache" serializers-js "$sources/js"
