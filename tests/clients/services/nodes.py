@@ -1,4 +1,4 @@
-"""The nodes under test. The shared ones start at their first use."""
+"""The nodes under test. tests/cluster launches them."""
 
 import contextlib
 import functools
@@ -12,10 +12,9 @@ import subprocess
 from tests.clients.security.pki import Pki
 from tests.clients.security.secured import CLUSTER_ID, PLAIN, SCRAM, jaas, write_properties
 from tests.clients.services.web import Web
-from tests.clients.suite.broker import SMALL, Broker
-from tests.clients.suite.clients import CACHE
-from tests.clients.suite.report import eventually, side_by_side
+from tests.clients.suite.report import eventually
 from tests.clients.suite.tools import TOOL_S, checked
+from tests.cluster import single
 from tests.cluster.logs import logged
 from tests.cluster.ports import free_port
 
@@ -52,45 +51,47 @@ class Node:
 
     def __init__(self, site, name, is_secured, node_id=1):
         self.site, self.name, self.is_secured, self.id = site, name, is_secured, node_id
-        names = ("client", "internal", "controller", "http", *SERVICES)
-        self.ports = {name: free_port() for name in names}
-        self.bootstrap = f"127.0.0.1:{self.ports['client']}"
-        self.data, self.log = site.directory / name, CACHE / f"services-{name}.log"
-        self.file = site.directory / f"{name}.properties"
-        command = [site.corelog, "start", "--config", self.file]
-        self.broker = Broker("Corelog", command, self.ports["client"], self.data, self.log)
+        self.broker = single.corelog(site.corelog, site.directory / name, node_id=node_id)
+        self.ports = {name: free_port() for name in ("internal", "controller", *SERVICES)}
+        self.ports |= {"client": self.broker.port, "http": self.broker.port + 1}
+        self.bootstrap, self.file = self.broker.address, self.broker.properties
+        self.data, self.log = self.broker.data, self.broker.log
         self.metrics = Web(self.ports["http"])
         self.registry, self.rest, self.console = (self.web(service) for service in SERVICES)
 
     def configure(self, changes):
-        """Writes the node's file. A change to `None` removes a setting."""
+        """Sets the next start's settings, and empties the log. `None` removes a setting."""
         protocol = "SASL_PLAINTEXT" if self.is_secured else "PLAINTEXT"
         cores = sorted(os.sched_getaffinity(0))
-        settings = dict(pair.split("=") for pair in SMALL) | {
+        settings = single.SMALL | {
             "node.id": self.id,
             "log.dirs": self.data,
             "cores": cores[self.id % len(cores)],
             "listeners": f"CLIENT://{self.bootstrap}",
             "listener.security.protocol.map": f"CLIENT:{protocol}",
             "inter.broker.listener.name": "CLIENT",
-            "http.listener": f"127.0.0.1:{self.ports['http']}",
+            "http.listener": self.broker.http_address,
             "offsets.topic.num.partitions": 3,
+            "transaction.state.log.num.partitions": 3,
+            "share.coordinator.state.topic.num.partitions": 3,
         }
         settings |= {name: f"127.0.0.1:{self.ports[one]}" for one, name in SERVICES.items()}
         settings |= sasl_settings("client") if self.is_secured else {}
-        settings = {name: it for name, it in (settings | changes).items() if it is not None}
-        write_properties(self.file, settings)
+        self.broker.settings = settings
+        self.change(changes)
         self.log.write_text("")
 
+    def change(self, changes):
+        merged = self.broker.settings | changes
+        self.broker.settings = {name: it for name, it in merged.items() if it is not None}
+        self.broker.write_properties()
+
     def start(self):
-        try:
-            self.broker.start()
-        except SystemExit as failure:
-            raise RuntimeError(failure.code) from None
+        self.broker.start()
 
     def kill(self):
         """SIGKILL, if the node runs. `start` starts the node again."""
-        if self.broker.process and self.broker.process.poll() is None:
+        if self.broker.is_running:
             self.broker.kill()
 
     def web(self, service, user="admin"):
@@ -156,10 +157,10 @@ class Node:
 
 
 class Site:
-    """Starts nodes, and stops them in the end. A test leaves shared nodes running."""
+    """Starts nodes, and kills them in the end. The named ones start at their first use."""
 
     def __init__(self, corelog, directory):
-        self.corelog, self.directory, self.nodes = corelog, directory, []
+        self.corelog, self.directory, self.nodes = str(corelog), directory, []
 
     @functools.cached_property
     def pki(self):
@@ -189,12 +190,24 @@ class Site:
         return self.new_cluster("cluster")
 
     def node(self, name, settings=None, is_secured=False, starts=True):
-        """A single node for one test. `settings` is a dict, or makes a dict from the node."""
+        """A single node. `settings` is a dict, or makes a dict from the node."""
         node = Node(self, name, is_secured)
         node.configure(settings(node) if callable(settings) else settings or {})
         self.nodes.append(node)
         if starts:
             node.start()
+        return node
+
+    def secure_dev_node(self, name, service, *settings):
+        """`corelog start --dev --secure` with one service, before its start. Its file is empty."""
+        node = self.node(name, starts=False)
+        own = single.SMALL | dict.fromkeys(("http.listener", *SERVICES.values()), "off")
+        own[SERVICES[service]] = f"127.0.0.1:{node.ports[service]}"
+        settings = (*(f"{key}={value}" for key, value in own.items()), *settings)
+        node.broker.settings = {}
+        node.broker.flags = [
+            "--dev", "--secure", "--cores", str(min(os.sched_getaffinity(0))), "--listen",
+            node.bootstrap, "--data-dir", node.data, *(f"--set={one}" for one in settings)]
         return node
 
     def new_cluster(self, name, settings=None, is_secured=True):
@@ -218,13 +231,14 @@ class Site:
             own = ",".join(f"{one.upper()}://127.0.0.1:{node.ports[one]}" for one in listeners)
             changes = settings(node) if callable(settings) else settings or {}
             node.configure(shared | {"listeners": own} | changes)
-            checked([self.corelog, "format", "--config", node.file, "--cluster-id", CLUSTER_ID])
+            node.broker.format(CLUSTER_ID)
         self.nodes += nodes
-        side_by_side([node.start for node in nodes])
+        for node in nodes:
+            node.broker.launch()
+        for node in nodes:
+            node.broker.await_ready()
         return nodes
 
-    def stop(self):
-        # A controlled shutdown would wait for the other voters.
-        for process in filter(None, (node.broker.process for node in self.nodes)):
-            process.kill()
-            process.wait()
+    def close(self):
+        for node in self.nodes:
+            node.broker.close()

@@ -73,24 +73,20 @@ def test_the_identity_is_fixed(site):
         "max.connections.per.ip.overrides": "127.0.0.9:0",
     }
     nodes = site.new_cluster("acting", settings)
-    try:
-        for topic in ("open", "closed"):
-            shape = ("--partitions", str(3 * PARTITIONS), "--replication-factor", "1")
-            nodes[0].cli("topic", "create", topic, *shape, "--config", "write.caching=true")
-        nodes[0].allow("bob", "--operation", "write", "--topic", "open", "--host", CALLERS_ADDRESS)
-        with contextlib.ExitStack() as stack:
+    for topic in ("open", "closed"):
+        shape = ("--partitions", str(3 * PARTITIONS), "--replication-factor", "1")
+        nodes[0].cli("topic", "create", topic, *shape, "--config", "write.caching=true")
+    nodes[0].allow("bob", "--operation", "write", "--topic", "open", "--host", CALLERS_ADDRESS)
+    with contextlib.ExitStack() as stack:
 
-            def link(user="node", listener="internal"):
-                return stack.enter_context(contextlib.closing(Link(nodes[1], listener, user)))
+        def link(user="node", listener="internal"):
+            return stack.enter_context(contextlib.closing(Link(nodes[1], listener, user)))
 
-            refusals(nodes[1], link)
-            led = {topic: led_partitions(link(), topic) for topic in ("open", "closed")}
-            renewals_and_grants(nodes[1], link, led)
-            handoffs(nodes[1], link, led)
-            quotas(nodes[1], link, led)
-    finally:
-        for node in nodes:
-            node.kill()
+        refusals(nodes[1], link)
+        led = {topic: led_partitions(link(), topic) for topic in ("open", "closed")}
+        renewals_and_grants(nodes[1], link, led)
+        handoffs(nodes[1], link, led)
+        quotas(nodes[1], link, led)
 
 
 def test_the_services_can_forward_only_the_creation_of_topics(site):

@@ -104,7 +104,6 @@ def test_history_without_a_listener(site):
     ):
         done = node.attempt("cluster", "activity", *flags)
         assert done.returncode == code and words in done.stderr, done
-    node.kill()
 
 
 def test_rights(site):
@@ -130,11 +129,10 @@ def test_rights(site):
     expect((names(only["topics"]), len(hottest(only))), (["open"], 1), "with --topic")
     denied = node.attempt("cluster", "activity", "--topic=secret", user="frank")
     assert denied.returncode == 1 and "that you may describe" in denied.stderr, denied
-    node.kill()
 
 
 def test_cluster_with_a_node_down(site):
-    one, two, three = nodes = site.new_cluster("activity", is_secured=False)
+    one, two, three = site.new_cluster("activity", is_secured=False)
     spread = [f"spread-{number}" for number in range(3)]
     for topic in spread:
         one.cli("topic", "create", topic, "--partitions", "3")
@@ -160,5 +158,3 @@ def test_cluster_with_a_node_down(site):
 
     until(one, states, [(True, True), (True, True), (False, False)], "the brokers")
     assert f"broker 3: {three.bootstrap} refuses connections" in one.cli("cluster", "activity")
-    for node in nodes:
-        node.kill()

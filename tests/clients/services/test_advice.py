@@ -1,6 +1,5 @@
 """The commands and rights that messages suggest work, and grant no more than is needed."""
 
-import functools
 import json
 import re
 import shlex
@@ -10,12 +9,6 @@ from confluent_kafka import Consumer, TopicPartition
 
 from tests.clients.services.test_cli import has, run
 from tests.clients.suite.report import eventually, expect
-
-
-@functools.cache
-def own_node(site):
-    """Other tests must not see these ACLs."""
-    return site.node("advice", is_secured=True)
 
 
 def paste(node, command):
@@ -31,7 +24,7 @@ def suggested(text):
 
 
 def test_a_denial_of_the_registry_suggests_one_acl(site):
-    node = own_node(site)
+    node = site.secured
 
     def attempt(name):
         path = f"/subjects/{urllib.parse.quote(name, safe='')}-value/versions"
@@ -54,7 +47,7 @@ def test_a_denial_of_the_registry_suggests_one_acl(site):
 
 
 def test_names_survive_a_shell(site):
-    node, topic = own_node(site), "-t"
+    node, topic = site.secured, "-t"
 
     def refusal(command, name):
         return run([*node.command(*command.split()), "--", name], code=1).stderr
@@ -80,7 +73,7 @@ def test_names_survive_a_shell(site):
 
 
 def test_a_command_asks_only_for_what_it_needs(site):
-    node = own_node(site)
+    node = site.secured
     node.cli("topic", "create", "least")
     reading = ("cluster activity", "cluster status", "topic describe least", "acl list",
                "topic retention least", "config get topic least", "quota list")
@@ -101,7 +94,7 @@ def test_a_command_asks_only_for_what_it_needs(site):
 
 
 def test_more_rights_never_show_less(site):
-    node, counts = own_node(site), []
+    node, counts = site.secured, []
     node.cli("topic", "create", "more")
     for grant in ("describe,describe-configs --cluster", "read --topic more", "read --group *",
                   "describe --topic *", "describe-configs --topic more", "all --topic *"):

@@ -3,20 +3,20 @@
 AVRO_SEEDS=FIRST:END chooses other generated pairs, or more of them.
 """
 
-import functools
 import json
 import os
-import pathlib
 import re
 import subprocess
 
+import pytest
 from confluent_kafka import Consumer, TopicPartition
 
 from tests.clients.services.avro_pairs import generate
-from tests.clients.suite.clients import CACHE
 from tests.clients.suite.report import expect
+from tests.cluster import CACHE, install
 
-INSTALLER = pathlib.Path(__file__).resolve().parents[3] / "scripts/lib/client-tests.sh"
+pytestmark = pytest.mark.xdist_group("services-avro")
+
 SEEDS = range(*map(int, os.environ.get("AVRO_SEEDS", "0:150").split(":")))
 AMBIGUOUS = "AMBIGUOUS_FIELD_ALIAS"
 KINDS = {
@@ -35,10 +35,10 @@ RECORDS = 60
 AVRO = "application/vnd.kafka.avro.v2+json"
 
 
-@functools.cache
+@pytest.fixture(scope="module")
 def cases():
     """Each generated pair, with Java's answer under `java`."""
-    subprocess.run([INSTALLER, CACHE, "avro"], check=True)
+    install("avro")
     pairs = generate(SEEDS)
     path = f"{CACHE}/avro-java:{CACHE}/avro-jars/*"
     command = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", path, "Oracle"]
@@ -94,9 +94,9 @@ def compare_verdict(registry, case, direction, references):
     return java
 
 
-def test_texts_and_verdicts_are_javas(site):
+def test_texts_and_verdicts_are_javas(site, cases):
     registry, kinds = site.plain.registry, set()
-    for case in cases():
+    for case in cases:
         references = register_references(registry, case)
         for side in ("old", "new"):
             register(registry, case, side, references)
@@ -105,11 +105,11 @@ def test_texts_and_verdicts_are_javas(site):
     expect(kinds | {AMBIGUOUS}, KINDS, "the error types that the pairs reach")
 
 
-def test_records_are_javas(site):
+def test_records_are_javas(site, cases):
     node, topic = site.plain, "avro-records"
     node.cli("topic", "create", topic, "--partitions", "1")
     node.registry.put(f"/config/{topic}-value", {"compatibility": "NONE"}).ok()
-    chosen = [one for one in cases() if "binary" in one["java"] and one["record"] != "null"]
+    chosen = [one for one in cases if "binary" in one["java"] and one["record"] != "null"]
     expected = []
     for case in chosen[:RECORDS]:
         schema = case["java"]["old"]["resolved"]

@@ -3,9 +3,9 @@
 import json
 
 from tests.clients.services.bucket import Bucket
+from tests.clients.services.loss_support import SETTINGS
 from tests.clients.services.test_queues import fill
 from tests.clients.services.test_restore import RESTORE, await_backup, records
-from tests.clients.services.loss_support import SETTINGS
 from tests.clients.suite.report import eventually, expect
 
 KEYS = {"AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "not-a-secret"}
@@ -21,8 +21,7 @@ def start(site, name, bucket, keys=KEYS):
         "schema.registry.listener": None,
     }
     node = site.node(f"bucket-{name}", SETTINGS | own, starts=False)
-    variables = keys | {"AWS_METADATA_ENDPOINT": f"{bucket.url}/keys/404"}
-    node.broker.command[:0] = ["env", "-i", *(f"{name}={it}" for name, it in variables.items())]
+    node.broker.environment = keys | {"AWS_METADATA_ENDPOINT": f"{bucket.url}/keys/404"}
     node.start()
     return node
 
@@ -53,7 +52,6 @@ def test_a_restore_with_bare_tags_object_lock_and_versions(site):
         old.kill()
         new.cli(*RESTORE)
         expect(records(new, "plain"), before, "the restored records")
-        new.kill()
 
 
 def test_a_throttled_manifest_is_only_sent_again(site):
@@ -76,7 +74,6 @@ def test_a_throttled_manifest_is_only_sent_again(site):
             save(count)
             own = [how for how, key in bucket.requests if key in (folder, f"{folder}manifest")]
             expect(own, ["PUT", "PUT"], f"the requests after {status}")
-        node.kill()
 
 
 def test_an_unordered_bucket_is_refused(site):
@@ -84,7 +81,6 @@ def test_an_unordered_bucket_is_refused(site):
         node = start(site, "unordered", bucket)
         expect(await_finding(node, "keys in order", "S3 Express"), 10, "the exit code")
         assert "site/cluster" not in bucket.objects, "the node has claimed the bucket"
-        node.kill()
 
 
 def test_a_credential_service_is_quoted(site):

@@ -54,6 +54,7 @@ def has(text, *parts):
 
 def test_register_show_check_diff_delete(site):
     node, subject = site.plain, "cli life/100%-value"
+    register(node, "unlisted", '"int"')
     first = register(node, subject, record(ID))
     expect(first["existed"], False, "a first registration")
     expect(register(node, subject, record(ID)), first | {"existed": True}, "a repeated one")
@@ -111,7 +112,6 @@ def test_details_of_more_schemas_than_a_response_holds(site):
     for number in range(18):
         node.registry.post(f"/subjects/large-{number}/versions", body).ok()
     expect([it["latest"]["id"] for it in found(node, "list", "--details")], [1] * 18, "the ids")
-    node.kill()
 
 
 def test_files_as_people_save_them(site):
@@ -221,8 +221,6 @@ def test_an_interrupted_import_round_trips(site):
                  "/subjects/a-whole/versions/1/schema", "/subjects/gaps/versions?deleted=true"):
         expect(new.registry.get(path).body, old.registry.get(path).body, path)
     has(new.registry.get("/subjects/contract/versions/1").body.decode(), '"owner":"ann"', "CEL")
-    for node in (old, new):
-        node.kill()
 
 
 def test_an_import_reserves_the_ids_of_permanently_deleted_schemas(site):
@@ -244,8 +242,6 @@ def test_an_import_reserves_the_ids_of_permanently_deleted_schemas(site):
     new.registry.get("/mode/__corelog_highest_id").error(40409)
     ids = [register(new, subject, '"string"')["id"] for subject in ("next", ":.empty:next")]
     expect(ids, [3, 2], "the next ids")
-    for node in (old, new):
-        node.kill()
 
 
 def test_records_are_encoded_and_decoded(site):
@@ -368,7 +364,6 @@ def test_tls(site):
     expect(found(node, "list", "--tls-ca", site.pki.ca, url=url), [], "the subjects")
     has(schema(node, "list", url=url, code=1).stderr, "TLS failed")
     has(schema(node, "list", code=1).stderr, "https://")
-    node.kill()
 
 
 def test_ddl(site):

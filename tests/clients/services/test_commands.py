@@ -1,7 +1,7 @@
 """The command line inside the console: its rights, its input, and its view of the controllers."""
 
 import json
-import re
+import os
 
 from tests.clients.suite.report import eventually, expect, side_by_side
 from tests.cluster.ports import free_port
@@ -12,7 +12,7 @@ EXTREMES = (
     *("18446744073709551615", "9223372036854775807d", "@9223372036854775807", "@-106751991167d"),
     *("9999-12-31T23:59:60Z", "\0", "é" * 20_000, "(" * 5_000),
 )
-# Each `{}` gets each of EXTREMES. None of these changes what another test uses.
+# Each `{}` gets each of EXTREMES.
 TEMPLATES = (
     "acl explain --host={} -- u read topic:t",
     "acl list --topic={}",
@@ -86,7 +86,7 @@ def test_input_replaces_files_and_no_variable_counts(site):
         "CORELOG_NEW_PASSWORD": "of the server",
     }
     node = site.node("variables", {"schema.registry.listener": "off"}, True, starts=False)
-    node.broker.command[:0] = ["env", *(f"{name}={value}" for name, value in variables.items())]
+    node.broker.environment = os.environ | variables
     node.start()
     assert "the password is empty" in run(node, "user add zoe", 2)
     run(node, "user add --password-file=- zoe", input="of zoe\n")
@@ -104,7 +104,6 @@ def test_input_replaces_files_and_no_variable_counts(site):
     ):
         assert why in post(node, line.split(" ")).error(400), line
     assert "of zoe" not in node.logged() and "corelog:" not in node.logged()
-    node.kill()
 
 
 def test_extreme_values_do_not_end_the_services(site):
@@ -161,10 +160,8 @@ def test_controllers_with_their_own_login_are_asked(site):
     # The first node's settings no longer name the third voter, which only the quorum then does.
     first.kill()
     servers = ",".join(f"127.0.0.1:{node.ports['controller']}" for node in (first, second))
-    setting = f"controller.quorum.bootstrap.servers={servers}"
-    text, count = re.subn(r"controller\.quorum\.voters\b.*", setting, first.file.read_text())
-    expect(count, 1, "the lines with the voters")
-    first.file.write_text(text)
+    del first.broker.settings["controller.quorum.voters"]
+    first.broker.settings["controller.quorum.bootstrap.servers"] = servers
     first.start()
     first.cli("topic", "create", "t", "--partitions=3")
     eventually(lambda: run(first, "cluster status", None)[0]["findings"], [], "the findings")
@@ -186,4 +183,3 @@ def test_controllers_with_their_own_login_are_asked(site):
     eventually(faults, True, "the same faults as at a terminal")
     second.kill()
     eventually(has_one_vote, True, "the answer of the last controller")
-    first.kill()

@@ -7,8 +7,8 @@ import json
 import ssl
 import threading
 
-from tests.clients.services.test_cli import has, run
 from tests.clients.services.console_support import Console
+from tests.clients.services.test_cli import has, run
 from tests.clients.suite.report import expect
 from tests.cluster.ports import free_port
 
@@ -218,7 +218,6 @@ def test_stop_and_offsets(site):
             has(alice.failure(*words), "ALTER")
             expect(admin.values(*words)[0]["state"], "STOPPED", "the state")
         expect(changes(server), [(stop, None), (reset, None)], "the changes")
-        node.kill()
 
 
 def test_bad_responses(site):

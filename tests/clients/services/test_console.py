@@ -7,7 +7,6 @@ import gzip
 import http.client
 import http.server
 import json
-import os
 import re
 import socket
 import subprocess
@@ -26,7 +25,6 @@ from tests.clients.services.console_support import (
 )
 from tests.clients.services.nodes import PASSWORDS
 from tests.clients.services.web import Web
-from tests.clients.suite.broker import SMALL
 from tests.clients.suite.report import eventually, expect
 from tests.clients.suite.tools import TOOL_S
 
@@ -88,7 +86,6 @@ def test_other_sites_reach_no_open_console(site):
     expect(web.get("/topics", headers=link).status, 200, "a link from another site")
     own = web.with_headers({"Origin": web.url, "Sec-Fetch-Site": "same-origin"})
     expect(Console(own).topics(), [], "the topics")
-    node.kill()
 
 
 def test_login_and_logout(site):
@@ -190,13 +187,11 @@ def test_tls_with_tokens_and_certificates(site):
     expect((session["principal"], session["has_login"]), ("User:certified", False), "the session")
     certified.failure("topic", "create", "t")
     node.await_log("audit: denied", '"User:certified"')
-    node.kill()
 
 
 def test_a_user_has_only_its_own_rights_on_every_node(site):
     nodes, topic = site.cluster, "console-rights"
     admin, nobody = Console.of(nodes[0]), Console.of(nodes[0], "nobody")
-    earlier = {job["id"] for job in nobody.jobs()}
     admin.values("topic", "create", topic, "--partitions=3")
     for partition in range(3):
         admin.values("produce", topic, f"--partition={partition}", input="hidden\n")
@@ -214,7 +209,7 @@ def test_a_user_has_only_its_own_rights_on_every_node(site):
     ):
         nobody.failure(*args, input="x\n")
     assert "hidden" not in nobody.web.get(export_path("consume", topic)).error(422)
-    jobs = [job["args"][0] for job in nobody.jobs() if job["id"] not in earlier]
+    jobs = [job["args"][0] for job in nobody.jobs()]
     expect(jobs, ["cluster", "acl", "produce", "topic"], "the user's own jobs")
     nobody.web.delete(f"/api/jobs/{admin.jobs()[0]['id']}").error(404)
 
@@ -250,7 +245,6 @@ def test_read_only_and_no_exports(site):
     assert "console.export.enable" in console.web.get(export_path("consume", "t")).error(40301)
     expect([one["value"] for one in console.values("consume", "t")], ["kept"], "the records")
     expect(console.jobs(), [], "the jobs")
-    node.kill()
 
 
 def test_refused_commands_and_flags(site):
@@ -331,17 +325,11 @@ def test_secrets_are_never_sent_and_connect_needs_rights(site):
     assert "console.connect.clusters" in text and "sasl.jaas.config" in text
     for secret in ("pepper", *PASSWORDS.values()):
         assert secret not in text and secret not in node.logged(), secret
-    node.kill()
 
 
 def test_dev_prints_the_url_and_survives_a_taken_port(site):
-    node = site.node("console-dev", starts=False)
+    node = site.secure_dev_node("console-dev", "console", "services.ports.optional=true")
     address = f"127.0.0.1:{node.ports['console']}"
-    settings = (*SMALL, "http.listener=off", "rest.listener=off", "schema.registry.listener=off")
-    settings += (f"console.listener={address}", "services.ports.optional=true")
-    flags = ["--dev", "--secure", "--cores", str(min(os.sched_getaffinity(0)))]
-    flags += ["--listen", node.bootstrap, "--data-dir", node.data]
-    node.broker.command = [site.corelog, "start", *flags, *(f"--set={one}" for one in settings)]
     with socket.create_server(("127.0.0.1", node.ports["console"])):
         node.start()
         node.await_log("WARN", "the console cannot be served on")
@@ -358,6 +346,6 @@ def test_dev_prints_the_url_and_survives_a_taken_port(site):
     expect(console.web.get("/api/session").ok()["connect"], ["dev"], "the Connect clusters")
     node.kill()
     refused = "--set=console.connect.clusters=a=http://u:pepper@127.0.0.1:1"
-    command = [*node.broker.command, refused]
+    command = [*node.broker.command(), *node.broker.flags, refused]
     done = subprocess.run(command, capture_output=True, text=True, timeout=TOOL_S)
     assert "process list" in done.stderr and "pepper" not in done.stderr, done

@@ -49,7 +49,6 @@ def test_large_records_and_slow_browsers(site):
     found = [line["value"]["value"] == {"base64": value} for line in lines if "value" in line]
     expect(found, [True] * 3, "the values")
     console.post("produce", "t", input="x" * (32 << 20)).error(413)
-    node.kill()
 
 
 def test_exports(site):
@@ -118,7 +117,6 @@ def test_streams_starve_no_command_and_no_user(site):
     expect(len(admin.values("consume", "t")), 1, "the records after the tails")
     await_commands(node, 0)
     expect(resource.prlimit(node.child(), resource.RLIMIT_DATA), idle_limit, "RLIMIT_DATA")
-    node.kill()
 
 
 def test_a_killed_child_ends_streams_and_sessions_but_no_broker(site):
@@ -137,4 +135,3 @@ def test_a_killed_child_ends_streams_and_sessions_but_no_broker(site):
     console = Console.of(node)
     expect([one["value"] for one in console.values("consume", "t")], ["kept"], "the records")
     assert "t-value" in json.dumps(console.values("schema", "list")), "without the listener"
-    node.kill()

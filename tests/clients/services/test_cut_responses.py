@@ -72,4 +72,3 @@ def test_no_stream_of_a_killed_process_looks_whole(site):
     ):
         os.kill(node.child(), signal.SIGKILL)
         expect([outcome(one) for one in (export, command, events)], ["cut"] * 3, "the streams")
-    node.kill()

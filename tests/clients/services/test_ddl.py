@@ -1,4 +1,4 @@
-"""The tables of `schema ddl --registry-format`. `sql` runs such tables on Flink."""
+"""The tables of `schema ddl --registry-format`. test_sql.py runs such tables on Flink."""
 
 import json
 import os

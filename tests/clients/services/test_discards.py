@@ -1,6 +1,5 @@
 """A job waits for its dead letter, and one that is discarded is logged and counted."""
 
-import contextlib
 import json
 
 from tests.clients.services.test_queues import (
@@ -118,16 +117,12 @@ def test_no_worker_is_needed_after_a_restart(site):
     eventually(lambda: "does not exist" in delayed(node)[1], True, "the finding without a scrape")
     node.cli("topic", "delete-records", "idle", "--before", "end")
     expect_work_done([node], 1)
-    node.kill()
 
 
 def test_no_worker_is_needed_after_a_change_of_leader(site):
     """Each broker leads a partition, so most leaders are not the groups' coordinator."""
     nodes = site.new_cluster("discards-leader", QUICK, is_secured=False)
-    with contextlib.ExitStack() as cleanup:
-        for node in nodes:
-            cleanup.callback(node.kill)
-        leave_work(nodes[0], 3)
-        nodes[2].broker.restart()
-        nodes[0].cli("topic", "delete-records", "idle", "--before", "end")
-        expect_work_done(nodes, 3)
+    leave_work(nodes[0], 3)
+    nodes[2].broker.restart()
+    nodes[0].cli("topic", "delete-records", "idle", "--before", "end")
+    expect_work_done(nodes, 3)

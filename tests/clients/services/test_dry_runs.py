@@ -6,10 +6,10 @@ import re
 
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from tests.clients.services.console_support import Console
 from tests.clients.services.test_connect import changes, worker
 from tests.clients.services.test_queues import fill
 from tests.clients.services.test_redrive import new_queue, reject
-from tests.clients.services.console_support import Console
 from tests.clients.suite.report import eventually, expect
 
 ALLOWLIST = pathlib.Path(__file__).parents[3] / "server/cli/src/embedded/allowed.rs"
@@ -121,5 +121,3 @@ def test_only_the_command_without_the_flag_changes_something(site):
             source.cli("topic", "create", topic)
         nodes[0].cli("mirror", "create", "m", f"--from={source.bootstrap}")
         compare(console, MIRROR_CASES, lambda: settled(console, connect)["metadata"])
-    for node in (*nodes, source):
-        node.kill()

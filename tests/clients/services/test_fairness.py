@@ -68,7 +68,6 @@ def test_slow_uploads_use_up_only_their_own_share(site):
         expect(answered[0].recv(12), b"HTTP/1.1 503", "an upload beyond the share")
         expect(proxy.produce(topic, large).ok()["offsets"][0]["offset"], 0, "another address")
         node.await_log("refused an HTTP request", "User:ANONYMOUS at 127.0.0.2")
-    node.kill()
 
 
 def test_a_byte_order_mark_is_dropped_and_compression_is_named(site):

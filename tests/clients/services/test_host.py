@@ -18,7 +18,6 @@ from tests.clients.security import identity
 from tests.clients.security.secured import MODULES, OAUTH, jaas
 from tests.clients.services.nodes import AUTHORIZER, PASSWORDS, sasl_settings
 from tests.clients.services.web import Web
-from tests.clients.suite.broker import SMALL
 from tests.clients.suite.report import eventually, expect
 from tests.clients.suite.tools import TOOL_S, checked
 
@@ -106,7 +105,7 @@ def test_taken_ports(site):
     with socket.create_server(("127.0.0.1", 0)) as taken:
         settings = {"rest.listener": f"127.0.0.1:{taken.getsockname()[1]}"}
         node = site.node("taken", settings, starts=False)
-        done = subprocess.run(node.broker.command, capture_output=True, text=True, timeout=TOOL_S)
+        done = subprocess.run(node.broker.command(), capture_output=True, text=True, timeout=TOOL_S)
         assert done.returncode == 1 and "set rest.listener to off" in done.stderr, done
         any_port = {"schema.registry.listener": "localhost:0", "services.ports.optional": "true"}
         node.configure(settings | any_port)
@@ -114,7 +113,6 @@ def test_taken_ports(site):
         node.await_log("WARN", "the REST proxy cannot be served on")
     port = re.search(r"the schema registry is at http://127.0.0.1:(\d+)", node.logged())[1]
     expect(Web(int(port)).get("/subjects").ok(), [], "the subjects")
-    node.kill()
 
 
 def test_hosts_and_origins(site):
@@ -130,12 +128,13 @@ def test_hosts_and_origins(site):
         expect(page.get(path).headers["Access-Control-Allow-Origin"], "https://b.test", "CORS")
         preflight = page.request("OPTIONS", path, headers={"Access-Control-Request-Method": "PUT"})
         expect(preflight.headers["Access-Control-Allow-Methods"], "PUT", "a preflight")
-    node.kill()
 
 
 def test_passwords_and_the_audit_log(site):
     node = site.secured
     node.cli("user", "add", "salted", env=os.environ | {"CORELOG_NEW_PASSWORD": "pepper"})
+    node.cli("topic", "create", "hidden")
+    node.registry.post("/subjects/hidden-value/versions", SCHEMA).ok()
     for service, path in (("registry", "/subjects"), ("rest", "/topics")):
         web = node.web(service, user=None)
         malformed = web.with_headers({"Authorization": "Basic !"})
@@ -230,21 +229,14 @@ def test_tls_with_certificates_and_tokens(site):
     os.kill(child, signal.SIGKILL)
     eventually(lambda: node.child() not in (None, child), True, "a new child")
     expect(serial_number(rest), renewed, "the certificate after a restart with a damaged file")
-    node.kill()
 
 
 def test_the_client_file_of_a_secure_dev_node_reaches_the_registry(site):
-    node = site.node("dev-secure", starts=False)
-    settings = (*SMALL, "http.listener=off", "rest.listener=off", "console.listener=off")
-    settings += (f"schema.registry.listener=127.0.0.1:{node.ports['registry']}",)
-    flags = ["--dev", "--secure", "--cores", str(min(os.sched_getaffinity(0)))]
-    flags += ["--listen", node.bootstrap, "--data-dir", node.data]
-    node.broker.command = [site.corelog, "start", *flags, *(f"--set={one}" for one in settings)]
+    node = site.secure_dev_node("dev-secure", "registry")
     node.start()
     file = node.data / "security/client.properties"
     listed = checked([site.corelog, "schema", "list", "-o", "json", "--command-config", file])
     expect(json.loads(listed), [], "the subjects")
-    node.kill()
 
 
 def test_slow_clients_lock_out_nobody(site):
@@ -263,7 +255,6 @@ def test_slow_clients_lock_out_nobody(site):
     node.registry.post("/subjects/s/versions", b" " * (64 << 20)).ok(413)
     expect(node.registry.get("/subjects", headers={"A": "b" * 200_000}).status, 431, "a long head")
     expect(node.metric("corelog_services_restarts_total"), 0, "restarts")
-    node.kill()
 
 
 def test_a_stream_is_answered_while_it_is_sent(site):
@@ -324,4 +315,3 @@ def test_a_caller_has_its_quota(site):
         node.rest.post(path, body, content_type=JSON_V2).ok()
         with contextlib.suppress(TimeoutError):
             raise AssertionError(f"beyond the quota: {connection.getresponse().read()}")
-    node.kill()

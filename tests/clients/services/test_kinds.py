@@ -35,7 +35,6 @@ def test_no_name_changes_the_kind_of_an_error(site):
     ):
         end = console.lines(*args)[-1]
         expect(end.get("kind"), kind, f"the kind of {args}, with {end}")
-    node.kill()
 
 
 def test_notes_and_gaps(site):

@@ -6,14 +6,13 @@ import os
 import re
 import signal
 import socket
-import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.clients.security.secured import CLUSTER_ID
-from tests.clients.services.test_fairness import JSON, RECORD, SCHEMA, begin
 from tests.clients.services.nodes import PASSWORDS, SERVICES, sasl_settings
 from tests.clients.services.rest_support import Proxy, b64, media
+from tests.clients.services.test_fairness import JSON, RECORD, SCHEMA, begin
 from tests.clients.services.web import Web
 from tests.clients.suite.report import eventually, expect
 from tests.clients.suite.tools import TOOL_S, checked
@@ -31,10 +30,9 @@ def test_a_node_without_its_quorum_answers_503(site):
             "listeners": f"CLIENT://{node.bootstrap},QUORUM://127.0.0.1:{node.ports['controller']}",
             "listener.security.protocol.map": "CLIENT:PLAINTEXT,QUORUM:PLAINTEXT",
         })
-        checked([site.corelog, "format", "--config", node.file, "--cluster-id", CLUSTER_ID])
+        node.broker.format(CLUSTER_ID)
     first, second = nodes
-    with first.log.open("a") as log:
-        first.broker.process = subprocess.Popen(first.broker.command, stdout=log, stderr=log)
+    first.broker.launch()
     first.await_log("the console is at")
     connections = [first.web(service).connect() for service in SERVICES]
     for connection in connections:
@@ -49,8 +47,6 @@ def test_a_node_without_its_quorum_answers_503(site):
     second.start()
     eventually(lambda: first.registry.get("/subjects").status, 200, "with the quorum")
     expect(first.child(), child, "the child")
-    for node in nodes:
-        node.kill()
 
 
 def test_sigterm_finishes_requests_commits_and_leaves_groups(site):
@@ -83,7 +79,6 @@ def test_sigterm_finishes_requests_commits_and_leaves_groups(site):
         group = proxy.web.get(f"{proxy.v3}/consumer-groups/{topic}").ok()
         expect(group["state"], "EMPTY", "the group")
         expect(proxy.consumer(topic).committed(topic), [100], "the committed offset")
-    node.kill()
 
 
 def produce_steadily(sock):
@@ -123,7 +118,6 @@ def test_a_stop_loses_nothing_of_clients_that_outlast_it(site):
     offsets = proxy.web.get(f"/topics/{streamed}/partitions/0/offsets").ok()
     expect(offsets["end_offset"], len(produced), "each stored record has had its response")
     assert not any(proxy.consumer(unread).committed(unread)), "unread records are committed"
-    node.kill()
 
 
 def test_the_protocol_ssl_opens_no_service(site):

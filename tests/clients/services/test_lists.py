@@ -187,7 +187,6 @@ def test_requests_do_not_grow_with_the_list(site):
     expected = [(count - offset, 1 if offset < 256 else None) for offset in range(count)]
     expect([lag_of(rows[name]) for name in names], expected, "the lags at the limit")
     assert len(gaps) == 1 and "256 fetches" in gaps[0], gaps
-    node.kill()
 
 
 def test_missing_rights_leave_gaps(site):
@@ -225,7 +224,6 @@ def test_missing_rights_leave_gaps(site):
         found = ask(node, "transaction", "find-hanging", *flags, user=user)["transactions"]
         expect([fields(it, "topic", "partition", "start_offset") for it in found], expected, user)
     transaction.abort_transaction(60)
-    node.kill()
 
 
 def test_a_config_has_its_default(site):
@@ -238,7 +236,6 @@ def test_a_config_has_its_default(site):
     node.cli("topic", "alter", "t", *(f"--unset={key}" for key in keys))
     for config in ask(node, "config", "get", "topic", "t", *keys)["configs"]:
         expect(config["value"], before[config["name"]]["default"], config["name"])
-    node.kill()
 
 
 def test_a_node_that_is_down_leaves_gaps(site):
@@ -278,8 +275,6 @@ def test_a_node_that_is_down_leaves_gaps(site):
     with contextlib.suppress(KafkaException):
         timely.abort_transaction(10)
     stuck.purge()
-    for one in nodes:
-        one.kill()
 
 
 def test_a_list_says_that_it_lacks_a_coordinator(site):
@@ -294,5 +289,3 @@ def test_a_list_says_that_it_lacks_a_coordinator(site):
         return "groups may be missing" in nodes[0].attempt("group", "list").stderr
 
     eventually(is_warned, True, "a warning")
-    for one in nodes:
-        one.kill()

@@ -5,8 +5,6 @@ import functools
 import json
 import re
 
-from tests.clients.services.test_queues import ask, queue
-from tests.clients.services.test_shares import connect
 from tests.clients.services.loss_support import (
     SETTINGS,
     add_jobs,
@@ -17,6 +15,8 @@ from tests.clients.services.loss_support import (
     pass_jobs,
     take,
 )
+from tests.clients.services.test_queues import ask, queue
+from tests.clients.services.test_shares import connect
 from tests.clients.suite.report import eventually, expect
 from tests.clients.suite.share_leader import Queue
 
@@ -122,30 +122,27 @@ def test_on_a_single_node(site):
 
 def test_after_an_unclean_election(site):
     """Only the third node stays in sync, so the new leader's share coordinator is remote."""
-    first, second, third = nodes = site.new_cluster("loss-unclean", SETTINGS, is_secured=False)
-    with contextlib.ExitStack() as cleanup:
-        for node in nodes:
-            cleanup.callback(node.kill)
-        connect(third).send("CreateTopics", 7, timeoutMs=30_000, Topics=[{
-            "Name": "jobs", "NumPartitions": -1, "ReplicationFactor": -1,
-            "Assignments": [{"PartitionIndex": 0, "BrokerIds": [1, 2]}],
-            "Configs": [{"Name": "min.insync.replicas", "Value": "1"}]}])
-        third.cli("config", "set", "group", "jobs", "share.auto.offset.reset=earliest")
-        pass_jobs(third, "jobs", "kept")
-        eventually(lambda: sorted(partition(third)["in_sync"]), [1, 2], "the ISR")
-        second.broker.stop()
-        commit_at_end(third, "early")
-        pass_jobs(third, "jobs", "lost")
-        commit_at_end(third, "readers")
-        first.kill()
-        second.start()
+    first, second, third = site.new_cluster("loss-unclean", SETTINGS, is_secured=False)
+    connect(third).send("CreateTopics", 7, timeoutMs=30_000, Topics=[{
+        "Name": "jobs", "NumPartitions": -1, "ReplicationFactor": -1,
+        "Assignments": [{"PartitionIndex": 0, "BrokerIds": [1, 2]}],
+        "Configs": [{"Name": "min.insync.replicas", "Value": "1"}]}])
+    third.cli("config", "set", "group", "jobs", "share.auto.offset.reset=earliest")
+    pass_jobs(third, "jobs", "kept")
+    eventually(lambda: sorted(partition(third)["in_sync"]), [1, 2], "the ISR")
+    second.broker.stop()
+    commit_at_end(third, "early")
+    pass_jobs(third, "jobs", "lost")
+    commit_at_end(third, "readers")
+    first.kill()
+    second.start()
 
-        def elect():
-            third.attempt("cluster", "elect", "jobs", "--unclean", "--yes")
-            return connect(third).send("Metadata", 12, Topics=[{"Name": "jobs"}])["Topics"][0]
+    def elect():
+        third.attempt("cluster", "elect", "jobs", "--unclean", "--yes")
+        return connect(third).send("Metadata", 12, Topics=[{"Name": "jobs"}])["Topics"][0]
 
-        eventually(lambda: elect()["Partitions"][0]["LeaderId"], 2, "the leader")
-        pass_jobs(third, "jobs", "new", 6)
-        assert f"{WARNING} 6 to 3" in second.logged() + third.logged()
-        expect_committed(third, "readers", 3)
-        expect_committed(third, "early", 3)
+    eventually(lambda: elect()["Partitions"][0]["LeaderId"], 2, "the leader")
+    pass_jobs(third, "jobs", "new", 6)
+    assert f"{WARNING} 6 to 3" in second.logged() + third.logged()
+    expect_committed(third, "readers", 3)
+    expect_committed(third, "early", 3)

@@ -1,24 +1,19 @@
-"""`corelog mirror` between Corelog nodes. Each promotion takes 5 s, so most tests need
-MIRROR_COMMANDS=all, which `scripts/soak mirror-commands` sets."""
+"""`corelog mirror` between Corelog nodes. Each promotion takes 5 s, so most tests are long."""
 
 import contextlib
 import json
-import os
 import signal
 import subprocess
 import time
 
+import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-from tests.clients.services.test_queues import fill
 from tests.clients.services.nodes import PASSWORDS
+from tests.clients.services.test_queues import fill
 from tests.clients.suite.report import eventually, expect, side_by_side
 from tests.cluster.ports import free_port
-
-
-def long(test):
-    return test if os.environ.get("MIRROR_COMMANDS") == "all" else None
 
 
 @contextlib.contextmanager
@@ -156,7 +151,7 @@ def test_a_topic_whose_mirror_is_missing_is_shown_and_fails_over(site):
     assert shown.returncode == 10 and "corelog mirror failover gone" in shown.stdout, shown
 
 
-@long
+@pytest.mark.soak
 def test_a_promotion_and_the_way_back(site):
     with pair(site, "back", "t", "u") as (east, west):
         mirror(west, f"create m --from={east.bootstrap} --topics=[tuv]")
@@ -185,7 +180,7 @@ def test_a_promotion_and_the_way_back(site):
         expect(states(west), {"t": "copying", "v": "copying"}, "a mirror of the same name")
 
 
-@long
+@pytest.mark.soak
 def test_a_timeout_names_partitions_and_groups(site):
     with pair(site, "timeout", "t", "gone") as (source, copy):
         mirror(copy, f"create m --from={source.bootstrap}")
@@ -210,7 +205,7 @@ def test_a_timeout_names_partitions_and_groups(site):
             expect(consumer.committed([TopicPartition("t", 0)], 60)[0].offset, 1, "the offset")
 
 
-@long
+@pytest.mark.soak
 def test_a_failover_reports_the_lag_of_a_limited_mirror_whose_source_hangs(site):
     with pair(site, "limit", "t") as (source, copy):
         fill(source, "t", ["x" * 10_000] * 3000, "--partition=0", "--compression=none")
@@ -224,7 +219,7 @@ def test_a_failover_reports_the_lag_of_a_limited_mirror_whose_source_hangs(site)
         assert is_writable(copy, "t")
 
 
-@long
+@pytest.mark.soak
 def test_rights_credentials_and_the_audit_log(site):
     with pair(site, "rights", "t", is_secured=True) as (source, copy):
         create = f"create m --from={source.bootstrap} --from-config="
@@ -253,7 +248,7 @@ def test_rights_credentials_and_the_audit_log(site):
         assert PASSWORDS["admin"] not in shown + copy.logged()
 
 
-@long
+@pytest.mark.soak
 def test_schemas_follow_and_ids_leap_at_each_failover(site):
     def register(node, name):
         schema = json.dumps({"type": "fixed", "name": name, "size": 1})
@@ -274,7 +269,7 @@ def test_schemas_follow_and_ids_leap_at_each_failover(site):
             source, copy = copy, source
 
 
-@long
+@pytest.mark.soak
 def test_killed_commands_continue_with_2000_topics(site):
     def kill_at(node, line, logged):
         """Kills a command when the audit log shows its first such change."""
@@ -305,7 +300,7 @@ def test_killed_commands_continue_with_2000_topics(site):
             eventually(lambda on=node: states(on), dict.fromkeys(names, state), f"after `{line}`")
 
 
-@long
+@pytest.mark.soak
 def test_a_failover_with_a_frozen_local_node(site):
     with pair(site, "down", "t", "u", "v") as (source, _):
         nodes = site.new_cluster("mirror-down", is_secured=False)
@@ -317,5 +312,3 @@ def test_a_failover_with_a_frozen_local_node(site):
     assert "no_report" in kinds, kinds
     expect(mirror(nodes[0], "failover m")["failed_over"], ["t", "u", "v"], "the topics")
     assert all(is_writable(nodes[1], topic) for topic in "tuv")
-    for node in nodes:
-        node.kill()

@@ -5,6 +5,7 @@ import json
 import os
 import pathlib
 import resource
+import shutil
 import signal
 import socket
 import struct
@@ -219,13 +220,16 @@ def a_source_that_has_lost_records(site):
     }
     with Pair(site, "lossy", [*faults, "sound"]) as (source, link, copy):
         source.broker.stop()
-        source.broker.keep()
+        earlier = shutil.copytree(source.data, source.data.with_suffix(".earlier"))
         source.start()
         for topic in faults:
             produce(source, topic, b"second")
             await_copy(copy, topic, b"first", b"second")
         link.is_cut = True
-        source.broker.crash()
+        source.kill()
+        source.broker.wipe()
+        earlier.rename(source.data)
+        source.start()
         for topic in ("recreated", "deleted"):
             source.cli("topic", "delete", topic)
         source.cli("topic", "create", "recreated", "--partitions", "1")
@@ -352,7 +356,7 @@ def ask(node, query):
     field = varint(len(query) + 1) + query
     request = struct.pack(">hhihBBB", DESCRIBE_LOG_DIRS, 4, 1, 0, 0, 1, 1)
     request += varint(MIRRORS_TAG) + varint(len(field)) + field
-    with socket.create_connection(node.broker.address) as connection:
+    with socket.create_connection(("127.0.0.1", node.ports["client"])) as connection:
         connection.sendall(struct.pack(">i", len(request)) + request)
         response = frame(connection)
     return json.loads(response[response.index(b'{"'):])

@@ -270,21 +270,17 @@ def test_only_the_divergent_end_is_set_aside(site):
 def test_a_replica_that_is_down_sets_its_end_aside_later(site):
     nodes = site.new_cluster("tail", NO_SERVICES, is_secured=False)
     west = site.node("tail-standby", NO_SERVICES)
-    try:
-        diverge(nodes[0], west)
-        nodes[2].broker.stop()
-        go_back(nodes[0], west)
-        nodes[2].start()
-        for node in nodes:
-            eventually(lambda it=node: kept(it).count(b"stray"), 2, "the records in truncated/")
-        eventually(lambda: nodes[0].attempt("cluster", "verify").returncode, 0, "equal replicas")
-        # The copy sets its retention until the defaults of the returning broker are known.
-        eventually(lambda: overrides(nodes[0], "plain"), [], "the overrides")
-        nodes[0].cli("config", "set", "broker", "3", "log.retention.ms=99999999")
-        eventually(lambda: overrides(nodes[0], "plain"), ["retention.ms"], "with a shorter default")
-    finally:
-        for node in (*nodes, west):
-            node.kill()
+    diverge(nodes[0], west)
+    nodes[2].broker.stop()
+    go_back(nodes[0], west)
+    nodes[2].start()
+    for node in nodes:
+        eventually(lambda it=node: kept(it).count(b"stray"), 2, "the records in truncated/")
+    eventually(lambda: nodes[0].attempt("cluster", "verify").returncode, 0, "equal replicas")
+    # The copy sets its retention until the defaults of the returning broker are known.
+    eventually(lambda: overrides(nodes[0], "plain"), [], "the overrides")
+    nodes[0].cli("config", "set", "broker", "3", "log.retention.ms=99999999")
+    eventually(lambda: overrides(nodes[0], "plain"), ["retention.ms"], "with a shorter default")
 
 
 def test_an_end_stays_if_compaction_may_have_used_it(site):

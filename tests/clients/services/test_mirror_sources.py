@@ -6,11 +6,11 @@ import socket
 import struct
 import time
 
+from tests.clients.services.relay import Relay, frame
 from tests.clients.services.test_mirror_commands import ends, status
 from tests.clients.services.test_mirror_sync import Mirror, commit, offsets, topic
 from tests.clients.services.test_queues import ask, fill
 from tests.clients.services.test_validation import NO_SERVICES
-from tests.clients.services.relay import Relay, frame
 from tests.clients.suite.report import eventually, expect, side_by_side
 
 FETCH, METADATA, LIST_GROUPS = 1, 3, 16

@@ -1,7 +1,4 @@
-"""What follows a mirror's records: topics, configs, offsets and ACLs; and the check of `create`.
-
-`MIRROR_SYNC_FULL=1` gives the full sizes, and adds the steps that wait for long.
-"""
+"""What follows a mirror's records: topics, configs, offsets and ACLs. Also `create`'s check."""
 
 import collections
 import contextlib
@@ -13,18 +10,20 @@ import shlex
 import socket
 import struct
 
+import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource
 
 from tests.clients.differential.connection import Connection
-from tests.clients.python.protocol import Unsupported
+from tests.clients.services.relay import Relay, frame
 from tests.clients.services.test_queues import ask, fill, queue, work
 from tests.clients.services.test_validation import NO_SERVICES
-from tests.clients.services.relay import Relay, frame
 from tests.clients.suite.report import eventually, expect, side_by_side
 from tests.cluster.ports import free_port
 
-IS_FULL = bool(os.environ.get("MIRROR_SYNC_FULL"))
+# The full form has the full sizes, and adds the steps that wait for long.
+QUICK_AND_FULL = pytest.mark.parametrize(
+    "is_full", [False, pytest.param(True, marks=pytest.mark.soak)], ids=["quick", "full"])
 WAIT_S = 60
 OFFSET_FETCH, LIST_GROUPS, API_VERSIONS = 9, 16, 18
 # The newest versions of Kafka 2.1, by API key. Its last key is 42.
@@ -54,14 +53,15 @@ class Tap(Relay):
                 client.sendall(response)
 
 
-@functools.cache
+@pytest.fixture
 def pair(site):
     """A source with endless retention behind a tap, and a target."""
     tap = Tap()
     settings = {"log.retention.ms": -1, "advertised.listeners": f"CLIENT://127.0.0.1:{tap.port}"}
     source = site.node("sync-source", NO_SERVICES | settings)
     tap.start(source.ports["client"])
-    return source, site.node("sync-target", NO_SERVICES), tap
+    yield source, site.node("sync-target", NO_SERVICES), tap
+    expect(set(tap.counts) - READS, set(), "requests that may write at the source")
 
 
 class Mirror:
@@ -97,14 +97,9 @@ class Mirror:
         self.follows(is_reported, True, f"{kind} with {text}")
 
 
-def tapped(site, name):
-    source, target, tap = pair(site)
+def tapped(pair, name):
+    source, target, tap = pair
     return source, target, Mirror(target, name, f"127.0.0.1:{tap.port}")
-
-
-def only_in_full():
-    if not IS_FULL:
-        raise Unsupported("needs MIRROR_SYNC_FULL=1")
 
 
 def refuses(node, arguments, *parts):
@@ -151,8 +146,8 @@ def join(client, name):
     eventually(lambda: (client.poll(0.05), len(client.assignment()))[1], 1, "the assignment")
 
 
-def test_topics_and_configs(site):
-    source, target, mirror = tapped(site, "configs")
+def test_topics_and_configs(pair):
+    source, target, mirror = tapped(pair, "configs")
     topic(source, "configs", 3, "max.message.bytes=2000000", "flush.ms=77")
     with mirror:
         expect(config(target, "configs", "retention.ms"), "-1", "the source's default")
@@ -170,9 +165,9 @@ def test_topics_and_configs(site):
         expect(target.logged().count("flush.ms=77"), 1, "lines about one problem")
 
 
-def test_a_recreated_topic_changes_nothing(site):
-    only_in_full()
-    source, target, mirror = tapped(site, "again")
+@pytest.mark.soak
+def test_a_recreated_topic_changes_nothing(pair):
+    source, target, mirror = tapped(pair, "again")
     topic(source, "again", 5)
     commit(source, "again", "again", 2)
     with mirror:
@@ -188,9 +183,10 @@ def test_a_recreated_topic_changes_nothing(site):
         expect(config(target, "again", "retention.ms"), "-1", "the retention")
 
 
-def test_groups_resume_exactly(site):
-    source, target, mirror = tapped(site, "exact")
-    end = 1_000_017 if IS_FULL else 1_017
+@QUICK_AND_FULL
+def test_groups_resume_exactly(pair, is_full):
+    source, target, mirror = tapped(pair, "exact")
+    end = 1_000_017 if is_full else 1_017
     topic(source, "exact")
     for first in range(0, end, 100_000):
         fill(source, "exact", range(first, min(first + 100_000, end)))
@@ -215,8 +211,8 @@ def test_groups_resume_exactly(site):
         mirror.follows(both, [3, end + 2], "after a rewind, and with more records")
 
 
-def test_local_members_keep_only_their_topics(site):
-    source, target, mirror = tapped(site, "trial")
+def test_local_members_keep_only_their_topics(pair):
+    source, target, mirror = tapped(pair, "trial")
     names = ("trial-read", "trial-other")
     for name in names:
         topic(source, name, 9)
@@ -243,8 +239,8 @@ def test_local_members_keep_only_their_topics(site):
         mirror.follows(found, [[5, 4], [4, 4]], "after a commit at the source")
 
 
-def test_queues(site):
-    source, target, mirror = tapped(site, "jobs")
+def test_queues(pair):
+    source, target, mirror = tapped(pair, "jobs")
     fill(source, queue(source, "jobs", "share.isolation.level=read_uncommitted"), range(3))
     expect(work(source, "jobs", "-n", "3"), ["0", "1", "2"], "at the source")
     fill(source, "jobs", ["next"])
@@ -256,8 +252,8 @@ def test_queues(site):
         expect(work(target, "jobs", "-n", "1"), ["next"], "at the target")
 
 
-def test_moved_groups_and_resets_outlast_a_restart(site):
-    source, target, mirror = tapped(site, "moved")
+def test_moved_groups_and_resets_outlast_a_restart(pair):
+    source, target, mirror = tapped(pair, "moved")
     topic(source, "moved", 9)
     # A local client's offset, the source's while the node is down, and the local one in the end.
     cases = {"stays": (8, 5, 8), "reset": (5, 2, 2), "both": (8, 2, 2), "on": (5, 7, 7)}
@@ -294,9 +290,10 @@ def test_moved_groups_and_resets_outlast_a_restart(site):
         mirror.follows(found, dict.fromkeys(groups, 3), "after a later reset")
 
 
-def test_a_source_with_the_versions_of_kafka_2_1(site):
-    source, target, mirror = tapped(site, "old")
-    tap = pair(site)[2]
+@QUICK_AND_FULL
+def test_a_source_with_the_versions_of_kafka_2_1(pair, is_full):
+    source, target, mirror = tapped(pair, "old")
+    tap = pair[2]
     topic(source, "old", 9)
     commit(source, "old", "old", 6)
     tap.is_old = True
@@ -304,15 +301,15 @@ def test_a_source_with_the_versions_of_kafka_2_1(site):
         with mirror:
             mirror.follows(lambda: offsets(target, "old", "old"), [6], "the offset")
             assert config(target, "old", "mirror.source").endswith("/"), "a topic id"
-            if IS_FULL:
+            if is_full:
                 target.cli("mirror", "promote", "old")
     finally:
         tap.is_old = False
 
 
-def test_obstacles_to_a_promotion(site):
-    only_in_full()
-    source, target, mirror = tapped(site, "last")
+@pytest.mark.soak
+def test_obstacles_to_a_promotion(pair):
+    source, target, mirror = tapped(pair, "last")
     topic(source, "last", 9)
     topic(source, "last-other")
     promote = ("mirror", "promote", "last", "--topics", "last", "--wait", "8s")
@@ -340,9 +337,9 @@ def test_obstacles_to_a_promotion(site):
         expect(offsets(target, "last", "far", "open", "elsewhere"), [9, 5, 1], "the offsets")
 
 
-def test_adoption(site):
-    only_in_full()
-    source, target, mirror = tapped(site, "back")
+@pytest.mark.soak
+def test_adoption(pair):
+    source, target, mirror = tapped(pair, "back")
     for name in ("back", "back-forked", "back-purged"):
         topic(target, name, 5)
     with Mirror(source, "back", target.bootstrap) as there:
@@ -368,9 +365,9 @@ def test_adoption(site):
             eventually(lambda it=name: target.cli("consume", it).split()[4:], ["4", "new"], name)
 
 
-def test_offsets_outlast_the_local_retention(site):
-    only_in_full()
-    source = pair(site)[0]
+@pytest.mark.soak
+def test_offsets_outlast_the_local_retention(site, pair):
+    source = pair[0]
     brief = {"offsets.retention.minutes": 1, "offsets.retention.check.interval.ms": 200}
     target = site.node("sync-brief", NO_SERVICES | brief)
     topic(source, "kept", 5)
@@ -385,12 +382,11 @@ def test_offsets_outlast_the_local_retention(site):
         mirror.follows(lambda: offsets(target, "kept", "kept"), [2], "the offset")
         commit(target, "local", "kept", 1)
         eventually(local_offset, -1, "a younger local offset", wait_s=3 * WAIT_S)
-    target.kill()
 
 
-def test_a_cluster_replicates_copies(site):
-    only_in_full()
-    source = pair(site)[0]
+@pytest.mark.soak
+def test_a_cluster_replicates_copies(site, pair):
+    source = pair[0]
     nodes = site.new_cluster("sync", NO_SERVICES | {"default.replication.factor": None})
     topic(source, "wide", 9)
     for number in range(6):
@@ -407,12 +403,10 @@ def test_a_cluster_replicates_copies(site):
         with consumer(nodes[0], f"wide-{number}") as client:
             [found] = client.committed([TopicPartition("wide", 0)], WAIT_S)
             expect(found.offset, number, "the offset")
-    for node in nodes:
-        node.kill()
 
 
-def test_refused_settings(site):
-    source, target, mirror = tapped(site, "taken")
+def test_refused_settings(site, pair):
+    source, target, mirror = tapped(pair, "taken")
     nowhere = f"127.0.0.1:{free_port()}"
     astray = site.node("sync-astray", NO_SERVICES | {"advertised.listeners": f"CLIENT://{nowhere}"})
     topic(source, "taken")
@@ -428,10 +422,10 @@ def test_refused_settings(site):
             ("new", source.bootstrap, ["--topics", "free", "--acls"], "no authorizer"),
         ]:
             refuses(target, ("mirror", "create", name, "--from", address, *flags), text)
-    astray.kill()
 
 
-def test_rights_and_acls(site):
+@QUICK_AND_FULL
+def test_rights_and_acls(site, is_full):
     source, target = (site.node(f"sync-acls-{it}", NO_SERVICES, is_secured=True) for it in "ab")
     login = ("--from-config", source.command(user="alice")[-1], "--acls")
     mirror = Mirror(target, "shop", source.bootstrap, *login)
@@ -462,7 +456,7 @@ def test_rights_and_acls(site):
         refuses(target, Mirror(target, "till", source.bootstrap, *login).create, "already follow")
         source.cli("acl", "remove", "--principal", "erin", "--yes")
         mirror.follows(lambda: "erin" in listed(), False, "a removed ACL")
-        if IS_FULL:
+        if is_full:
             source.cli("acl", "remove", "--principal", "alice", "--cluster", "--yes")
             mirror.reports("denied", "the cluster")
             source.allow("alice", "--operation", "describe", "--cluster")
@@ -485,15 +479,12 @@ def test_rights_and_acls(site):
     target.cli("produce", "shop", input="written\n", user="bob")
     back = ("--from-config", target.command()[-1], "--acls", "--adopt")
     source.cli(*Mirror(source, "shop", target.bootstrap, *back).create)
-    for node in (source, target):
-        node.kill()
 
 
-# Last, since its groups slow down every mirror of this source.
-def test_many_groups_take_few_requests(site):
-    only_in_full()
-    source, target, mirror = tapped(site, "many")
-    tap, count = pair(site)[2], 10_000
+@pytest.mark.soak
+def test_many_groups_take_few_requests(pair):
+    source, target, mirror = tapped(pair, "many")
+    tap, count = pair[2], 10_000
     groups = [f"many-{number}" for number in range(count)]
     topic(source, "many", count)
     commit(source, groups[0], "many", 0)
@@ -524,4 +515,3 @@ def test_many_groups_take_few_requests(site):
         assert written() - records < 10, "unchanged offsets were committed"
         expect(mirror.status()["groups"], count, "the groups")
         expect(offsets(target, "many", *groups), list(range(count)), "the offsets")
-    expect(set(tap.counts) - READS, set(), "requests that may write at the source")

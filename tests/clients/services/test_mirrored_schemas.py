@@ -6,6 +6,7 @@ import json
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AdminClient
 
+from tests.clients.services.loss_support import own_node
 from tests.clients.services.test_registry import (
     KARAPACE,
     create_topic,
@@ -18,7 +19,6 @@ from tests.clients.services.test_registry import (
 )
 from tests.clients.services.test_skipped_damage import compact_schemas
 from tests.clients.services.test_takeover import has, store
-from tests.clients.services.loss_support import own_node
 from tests.clients.suite.report import eventually, expect
 
 LEAP = 1_000_000

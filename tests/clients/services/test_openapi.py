@@ -8,13 +8,12 @@ import json
 import os
 import pathlib
 import subprocess
+import sys
 
 from tests.clients.services.nodes import PASSWORDS
-from tests.clients.suite.clients import CACHE
 from tests.clients.suite.report import expect
 
 HERE = pathlib.Path(__file__).resolve().parent
-INSTALLER = HERE.parents[2] / "scripts/lib/client-tests.sh"
 EXAMPLES, SEED = os.environ.get("OPENAPI_EXAMPLES"), os.environ.get("OPENAPI_SEED", "1")
 QUICK = ["--phases", "examples,fuzzing", "--max-examples", "3"]
 SCHEMAS = {
@@ -26,20 +25,16 @@ SCHEMAS = {
 
 def explore(node, service, **known):
     """`known` has what exists on the node, for the variables in the service's configuration."""
-    subprocess.run([INSTALLER, CACHE, "services-python"], check=True)
-    log, child = CACHE / f"schemathesis-{service}.log", node.child()
-    command = [CACHE / "services-venv/bin/schemathesis", "--no-color"]
+    child = node.child()
+    command = [pathlib.Path(sys.executable).with_name("schemathesis"), "--no-color"]
     command += ["--config-file", HERE / f"openapi/{service}.toml"]
     command += ["run", f"{node.web(service).url}/openapi.json", "--seed", SEED]
     command += ["--max-examples", EXAMPLES] if EXAMPLES else QUICK
     variables = os.environ | known | {"PASSWORD": PASSWORDS["admin"], "NO_PROXY": "127.0.0.1"}
-    with open(log, "w") as output:
-        options = {"cwd": node.site.directory, "env": variables, "stderr": subprocess.STDOUT}
-        status = subprocess.run(command, stdout=output, **options).returncode
-    expect(status, 0, f"the status of Schemathesis with the seed {SEED}; see {log}")
+    status = subprocess.run(command, cwd=node.site.directory, env=variables).returncode
+    expect(status, 0, f"the status of Schemathesis with the seed {SEED}")
     expect(node.child(), child, "the process of the services")
     expect([line for line in node.logged().splitlines() if " ERROR " in line], [], "errors")
-    node.kill()
 
 
 def test_registry(site):

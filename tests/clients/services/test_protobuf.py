@@ -4,16 +4,17 @@ PROTOBUF_SEEDS=FIRST:END chooses other generated files, or more of them.
 """
 
 import base64
-import functools
 import json
 import os
-import subprocess
 
-from tests.clients.services.test_serializers import ADAPTERS, HERE, INSTALLER, PYTHON
+import pytest
+
 from tests.clients.services.rest_support import Proxy
-from tests.clients.suite.clients import CACHE
-from tests.clients.suite.peer import Peer
+from tests.clients.services.test_serializers import HERE, PYTHON, adapter, peer
 from tests.clients.suite.report import expect
+from tests.cluster import install
+
+pytestmark = pytest.mark.xdist_group("services-protobuf")
 
 SEEDS = range(*map(int, os.environ.get("PROTOBUF_SEEDS", "0:8").split(":")))
 RULES = [{"name": "rules.proto", "subject": "rules.proto", "version": 1}]
@@ -21,12 +22,17 @@ PAID, REFUNDED = "message Paid { int32 paid = 1; }", "message Refunded { int32 r
 LOOK_UP, NORMALIZE = {"auto.register.schemas": False}, {"normalize.schemas": True}
 
 
-@functools.cache
-def oracle(site):
-    subprocess.run([INSTALLER, CACHE, "serializers"], check=True)
-    (out := site.directory / "protobuf").mkdir()
-    command = [PYTHON, HERE / "protobuf/oracle.py", out]
-    return Peer("protoc", command, CACHE / "protobuf-oracle.log", os.environ)
+@pytest.fixture(scope="module")
+def oracle(tmp_path_factory):
+    out = tmp_path_factory.mktemp("protobuf")
+    path = f"{out}:{HERE.parents[2]}"
+    with peer("protoc", [PYTHON, HERE / "protobuf/oracle.py", out], PYTHONPATH=path) as oracle:
+        yield oracle
+
+
+@pytest.fixture(scope="module")
+def generated(oracle):
+    return oracle.call("generate", seeds=list(SEEDS))
 
 
 def post(site, path, text, references=()):
@@ -34,11 +40,11 @@ def post(site, path, text, references=()):
     return site.plain.registry.post(f"/subjects/{path}", body)
 
 
-@functools.cache
-def cases(site):
+@pytest.fixture
+def cases(site, generated):
     """Each generated file is version 1 of a subject. Version 2 differs in a custom option."""
     post(site, "rules.proto/versions", (HERE / "protobuf/rules.proto").read_text()).ok()
-    found = oracle(site).call("generate", seeds=list(SEEDS))
+    found = [dict(case) for case in generated]
     for case in found:
         path = f"{case['name']}-value/versions"
         case["id"] = post(site, path, case["text"], RULES).ok()["id"]
@@ -52,8 +58,8 @@ def read(proxy, topic, view):
     return [one["value"]["data"] for one in page["data"]]
 
 
-def test_a_file_is_found_by_text_and_descriptor(site):
-    for case in cases(site):
+def test_a_file_is_found_by_text_and_descriptor(site, cases):
+    for case in cases:
         plain, normal = f"{case['name']}-value", f"{case['name']}-normal"
         post(site, f"{normal}/versions?normalize=true", case["text"], RULES).ok()
         paths = [plain, normal, f"{plain}/versions"]
@@ -63,26 +69,25 @@ def test_a_file_is_found_by_text_and_descriptor(site):
                 expect(found.get("version", found), 1, f"the {form} at {path}")
 
 
-def test_go_and_javascript_find_custom_options(site):
-    environment = os.environ | {"NODE_PATH": f"{CACHE}/serializers-js/node_modules"}
+@pytest.mark.parametrize("language", ["js", "go"])
+def test_go_and_javascript_find_custom_options(site, oracle, cases, language):
+    install("serializers")
     common = {"url": site.plain.registry.url, "login": "a:b", "format": "PROTOBUF", "value": {}}
-    commands = {"js": ["node", ADAPTERS / "js/adapter.js"], "go": [CACHE / "serializers-go"]}
-    for language, command in commands.items():
-        # The libraries of Go's client are older than editions.
-        chosen = [one for one in cases(site) if language == "js" or "edition" not in one["text"]]
-        files = oracle(site).call("compile", texts={one["name"]: one["text"] for one in chosen})
-        peer = Peer(language, [*command, files], CACHE / f"protobuf-{language}.log", environment)
+    # The libraries of Go's client are older than editions.
+    chosen = [one for one in cases if language == "js" or "edition" not in one["text"]]
+    files = oracle.call("compile", texts={one["name"]: one["text"] for one in chosen})
+    with adapter(language, files) as client:
         for case in chosen:
             names = {"topic": case["name"], "message": f"{case['name']}.Probe"}
-            payload = peer.call("write", mode="look-up", **common, **names)["payload"]
+            payload = client.call("write", mode="look-up", **common, **names)["payload"]
             found = int.from_bytes(base64.b64decode(payload)[1:5])
             expect(found, case["id"], f"the id of {case['name']} in {language}")
 
 
-def test_records_keep_their_values(site):
+def test_records_keep_their_values(site, oracle, cases):
     node, proxy = site.plain, Proxy(site.plain)
     registry = ("--registry", node.registry.url)
-    for case in cases(site):
+    for case in cases:
         topic, records, id = proxy.topic(), case["records"], case["id"]
         post(site, f"{topic}-value/versions", case["text"], RULES).ok()
         framed = [id.to_bytes(5) + b"\0" + base64.b64decode(one["bytes"]) for one in records]
@@ -99,16 +104,16 @@ def test_records_keep_their_values(site):
         served = node.registry.get(f"/schemas/ids/{id}?format=serialized").ok()["schema"]
         for at, (line, value) in enumerate(zip(plain.splitlines(), standard, strict=True)):
             forms = {"encodings": stored[at :: len(records)], "texts": [line, json.dumps(value)]}
-            original, *copies = oracle(site).call(
+            original, *copies = oracle.call(
                 "values", name=case["name"], served=served, **forms
             )
             expect(copies, [original] * 6, f"record {at} of {case['name']}")
 
 
-def test_a_nested_message_after_a_map_keeps_its_type(site):
+def test_a_nested_message_after_a_map_keeps_its_type(site, oracle):
     head = 'syntax = "proto3"; package %s; message Events { map<string, string> labels = 1; %s }'
     texts = {name: head % (name, it) for name, it in (("one", PAID), ("two", PAID + REFUNDED))}
-    oracle(site).call("compile", texts=texts)
+    oracle.call("compile", texts=texts)
     proxy = Proxy(site.plain)
     for name, is_registered, settings, wanted in (
         ("two", False, NORMALIZE, {"paid": 5}),
@@ -123,7 +128,7 @@ def test_a_nested_message_after_a_map_keeps_its_type(site):
         record = {"name": name, "message": f"{name}.Events.Paid", "value": {"paid": 5}}
         target = {"url": site.plain.registry.url, "topic": topic, "settings": settings}
         try:
-            payload = oracle(site).call("serialize", **record, **target)
+            payload = oracle.call("serialize", **record, **target)
             proxy.produce(topic, [{"value": payload}], "binary").ok()
             (found,) = read(proxy, topic, "schema")
         except RuntimeError as error:
@@ -131,7 +136,7 @@ def test_a_nested_message_after_a_map_keeps_its_type(site):
         expect(found, wanted, f"{name} with {settings}")
 
 
-def test_a_descriptor_finds_what_has_lost_its_options(site):
+def test_a_descriptor_finds_what_has_lost_its_options(site, oracle):
     """A compiler drops options of source retention, and the registry those of a descriptor."""
     text = """syntax = "proto3"; import "google/protobuf/descriptor.proto";
         extend google.protobuf.FieldOptions {
@@ -139,10 +144,10 @@ def test_a_descriptor_finds_what_has_lost_its_options(site):
         }
         message User { string mail = 1%s; }"""
     whole, bare = text % " [(personal) = true, (hint) = true]", text % ""
-    oracle(site).call("compile", texts={"user": whole})
+    oracle.call("compile", texts={"user": whole})
     record = {"name": "user", "message": "User", "value": {}, "url": site.plain.registry.url}
     for topic, versions in (("user-whole", [whole]), ("user-both", [whole, bare])):
         ids = [post(site, f"{topic}-value/versions", one).ok()["id"] for one in versions]
         expect(len(set(ids)), len(ids), f"the ids of {topic}")
-        payload = oracle(site).call("serialize", topic=topic, settings=LOOK_UP, **record)
+        payload = oracle.call("serialize", topic=topic, settings=LOOK_UP, **record)
         expect(int.from_bytes(base64.b64decode(payload)[1:5]), ids[-1], f"the id for {topic}")

@@ -11,8 +11,8 @@ import uuid
 from confluent_kafka import Producer
 
 from tests.clients.differential.connection import Connection
-from tests.clients.services.test_validation import NO_SERVICES
 from tests.clients.services.console_support import Console
+from tests.clients.services.test_validation import NO_SERVICES
 from tests.clients.suite.report import eventually, expect
 
 HOUR_S = 3600
@@ -133,8 +133,6 @@ def test_a_worker_outlasts_its_leader(site):
         out, errors = process.communicate(timeout=2 * WAIT_S)
         expect(out, "b\n", f"the record after the failover, with {errors!r}")
     eventually(lambda: depth(other, name), 0, "the depth")
-    for node in nodes:
-        node.kill()
 
 
 def test_transaction_markers_do_not_block_a_queue(site):
@@ -259,7 +257,6 @@ def test_share_groups_series_have_their_own_bound(site):
     expect(series, ['{group="(others)"} 2', '{group="a"} 1', '{group="b"} 1'], "the deliveries")
     node.await_log("limit reached", bound)
     expect(node.logged().count("share-group-metrics"), 1, "the warnings")
-    node.kill()
 
 
 def test_dead_letters_go_back_once_with_their_headers(site):

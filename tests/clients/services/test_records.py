@@ -120,7 +120,6 @@ def test_newest_passes_markers_and_compaction_gaps(site):
     eventually(is_compacted, True, "the compaction", wait_s=120)
     found = consume(node, "gaps", "--newest=2", "--filter=key!=last")
     expect([record["offset"] for record in found], [5000, 0], "the offsets around the gap")
-    node.kill()
 
 
 def test_large_records_are_truncated_and_copied_exactly(site):
@@ -282,8 +281,6 @@ def test_offline_partitions_are_skipped_on_request(site):
     done = node.attempt("consume", topic, "--newest=9", "--skip-offline")
     expect(done.stdout.split(), [str(n) for n in (2, 1, 0) if n != lost], done.stderr)
     assert f"1 partition without a leader: {lost}" in done.stderr, done.stderr
-    for one in nodes:
-        one.kill()
 
 
 def test_read_committed_omits_aborted_and_open_transactions(site):

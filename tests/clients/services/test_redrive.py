@@ -9,8 +9,10 @@ import subprocess
 import time
 import uuid
 
+import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
+from tests.clients.services.relay import Relay
 from tests.clients.services.test_queues import (
     WAIT_S,
     ask,
@@ -30,7 +32,6 @@ from tests.clients.services.test_validation import (
     framed,
     register,
 )
-from tests.clients.services.relay import Relay
 from tests.clients.suite.report import eventually, expect
 
 COPIES = "errors.deadletterqueue.copy.record.enable=true"
@@ -47,12 +48,11 @@ PRODUCE, OFFSET_COMMIT = 0, 8
 GROUP_RESOURCE, TOPIC_AUTHORIZATION_FAILED, GROUP_AUTHORIZATION_FAILED = 32, 29, 30
 
 
-@functools.cache
 def single(site):
     return site.node("redrive", QUICK)
 
 
-@functools.cache
+@pytest.fixture
 def relayed(site):
     relay = Relay()
     address = {"advertised.listeners": f"CLIENT://127.0.0.1:{relay.port}"}
@@ -245,7 +245,6 @@ def test_letters_at_lost_offsets_are_sent(site):
     redrive(node, name, sent=2, duplicate=1)
     redrive(node, name)
     expect(values(node, name, 7), list("abcdefg"), "the records")
-    node.kill()
 
 
 def test_batches_fit_their_topic(site):
@@ -443,9 +442,9 @@ def test_two_interrupted_partitions_send_their_common_job_once(site):
 
 
 @contextlib.contextmanager
-def interrupted(site, name, api, number, *flags):
+def interrupted(relayed, name, api, number, *flags):
     """A redrive of four batches whose request is held back. In the end each job is back once."""
-    node, relay = relayed(site)
+    node, relay = relayed
     queue(node, name, *dead_letters(node, name), partitions=2)
     jobs = [f"{n:400}" for n in range(8)]
     for partition in (0, 1):
@@ -476,10 +475,10 @@ KILLS = (
 )
 
 
-def test_a_killed_redrive_repeats_nothing(site):
+def test_a_killed_redrive_repeats_nothing(relayed):
     for api, number, is_late, sent in KILLS:
         name = f"killed-{api}-{number}-{is_late}"
-        with interrupted(site, name, api, number) as (node, process, deliver):
+        with interrupted(relayed, name, api, number) as (node, process, deliver):
             process.kill()
             if not is_late:
                 deliver()
@@ -488,11 +487,11 @@ def test_a_killed_redrive_repeats_nothing(site):
             deliver()
 
 
-def test_a_killed_redrive_of_named_letters_repeats_nothing(site):
+def test_a_killed_redrive_of_named_letters_repeats_nothing(relayed):
     flags = ("--letters", "0:3-7,0:0-2")
     for api, number, is_late, sent in KILLS:
         name = f"named-{api}-{number}-{is_late}"
-        with interrupted(site, name, api, number, *flags) as (node, process, deliver):
+        with interrupted(relayed, name, api, number, *flags) as (node, process, deliver):
             process.kill()
             if not is_late:
                 deliver()
@@ -508,16 +507,16 @@ def test_a_killed_redrive_of_named_letters_repeats_nothing(site):
             redrive(node, name)
 
 
-def test_a_second_redrive_fences_the_first(site):
-    with interrupted(site, "fenced", PRODUCE, 2) as (node, process, deliver):
+def test_a_second_redrive_fences_the_first(relayed):
+    with interrupted(relayed, "fenced", PRODUCE, 2) as (node, process, deliver):
         redrive(node, "fenced", "-n", "3", sent=3)
         deliver()
         assert "another redrive" in process.communicate(timeout=WAIT_S)[1]
         redrive(node, "fenced", sent=5)
 
 
-def test_a_redrive_outlasts_its_session(site):
-    with interrupted(site, "dropped", PRODUCE, 2) as (node, process, deliver):
+def test_a_redrive_outlasts_its_session(relayed):
+    with interrupted(relayed, "dropped", PRODUCE, 2) as (node, process, deliver):
         members = [{"MemberId": "", "GroupInstanceId": "corelog-redrive"}]
         left = connect(node).send("LeaveGroup", 4, GroupId="dropped.redrive", Members=members)
         expect(left["Members"][0]["ErrorCode"], 0, "the member's removal")
@@ -555,8 +554,6 @@ def test_jobs_that_expire_get_their_letters_when_the_topic_is_back(site):
     eventually(lambda: depth(node, name), 0, "the depth")
     expect(ask(node, "group", "redrive", name)["sent"], {name: 20}, "the redrive")
     expect(values(node, name, 1), jobs, "the records")
-    for one in nodes:
-        one.kill()
 
 
 def test_a_dead_letter_topic_needs_the_right_to_write(site):

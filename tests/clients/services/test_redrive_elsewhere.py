@@ -42,7 +42,6 @@ def test_after_a_restore(site):
     old.kill()
     new.cli(*RESTORE)
     send_them_once(new)
-    new.kill()
 
 
 def test_after_a_failover(site):

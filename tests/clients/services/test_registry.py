@@ -15,7 +15,7 @@ import urllib.parse
 from confluent_kafka import Consumer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from tests.clients.services import check_cli
+from tests.clients.services import test_cli
 from tests.clients.suite.report import eventually, expect
 
 KARAPACE = pathlib.Path(__file__).with_name("inputs") / "karapace.jsonl"
@@ -131,7 +131,6 @@ def test_routes(site):
     before = [web.get(route).ok() for route in state]
     node.broker.restart()
     expect([web.get(route).ok() for route in state], before, "the state after a restart")
-    node.kill()
 
 
 def deletes(s):
@@ -283,7 +282,6 @@ def test_takeover_of_karapace(site):
     expect("cleanup.policy=compact" in why, True, why)
     delete_topic(node)
     expect(register(web, "a", record())["id"], 1, "the first id of a new topic")
-    node.kill()
 
 
 def join_as_registry(node, group):
@@ -319,7 +317,6 @@ def test_large_delete_and_another_registry(site):
         expect(register(web, "a", record("a:int")), known, "a known schema")
         why = web.post("/subjects/b/versions", record("b:int")).error(42205)
         expect("sr-1" in why, True, why)
-    node.kill()
 
 
 def test_a_cut_list_says_where_it_continues(site):
@@ -345,11 +342,10 @@ def test_a_cut_list_says_where_it_continues(site):
             found = len(response.ok()), response.headers["Corelog-Next-Offset"]
             expect(found, (length, rest), response.request)
     # The console shows the results of these commands.
-    listed = check_cli.found(node, "list", "--details")
+    listed = test_cli.found(node, "list", "--details")
     expect({it["subject"] for it in listed if it.get("latest")}, set(bodies), "the subjects")
-    shown = check_cli.found(node, "show", "part", "--details")
+    shown = test_cli.found(node, "show", "part", "--details")
     expect(len(shown["referencedBy"]), count, "the referrers")
-    node.kill()
 
 
 def test_bad_input(site):

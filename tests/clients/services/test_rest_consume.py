@@ -133,7 +133,6 @@ def test_instances_are_capped(site):
     node.await_log("256 consumer instances")
     node.rest.delete("/consumers/g/instances/0").ok(204)
     node.rest.post("/consumers/g").ok()
-    node.kill()
 
 
 def test_an_instance_shares_a_group_with_native_consumers(site):

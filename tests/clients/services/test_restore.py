@@ -1,4 +1,4 @@
-"""`corelog cluster restore` from a directory. `RESTORE_FULL=1` adds the long cases."""
+"""`corelog cluster restore` from a directory."""
 
 import json
 import os
@@ -6,16 +6,16 @@ import shutil
 import subprocess
 import time
 
+import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from tests.clients.differential.connection import Connection
 from tests.clients.security.secured import CLUSTER_ID
+from tests.clients.services.loss_support import SETTINGS
 from tests.clients.services.test_mirrored_schemas import LEAP, new_id
 from tests.clients.services.test_queues import ask, fields, fill, queue, work
 from tests.clients.services.test_takeover import has
-from tests.clients.services.loss_support import SETTINGS
 from tests.clients.suite.report import eventually, expect, side_by_side
-from tests.clients.suite.tools import checked
 
 RESTORE = ("cluster", "restore", "--take-over")
 TOPICS = {
@@ -164,7 +164,6 @@ def test_a_node_through_damage_and_a_kill(site):
     for topic in TOPICS:
         expect(records(new, topic)[:-1], before[topic], f"{topic} with a new record")
     assert "unknown topics" not in new.logged(), "the restore has left a folder behind"
-    new.kill()
 
 
 def test_a_shorter_default_retention(site):
@@ -183,7 +182,6 @@ def test_a_shorter_default_retention(site):
     fill(new, "later", "a")
     eventually(lambda: earliest(new, "later"), 1, "the start of a new topic")
     expect(records(new, "plain"), before, "the restored records")
-    new.kill()
 
 
 def initialize(node, producer=-1, epoch=-1):
@@ -222,7 +220,6 @@ def test_what_is_not_saved(site):
     fill(source, "far", "b")
     new.cli(*create)
     eventually(lambda: len(records(new, "far")), 2, "the mirrored records")
-    new.kill()
 
 
 def earliest(node, topic):
@@ -263,7 +260,6 @@ def test_expired_records_stay_for_a_day(site):
     for topic in ("plain", "tiered"):
         new.cli("config", "set", "topic", topic, "retention.ms=1d")
         eventually(lambda topic=topic: earliest(new, topic), 1, "the start after a shorter limit")
-    new.kill()
 
 
 def test_huge_objects_are_refused_by_their_size(site):
@@ -290,7 +286,6 @@ def test_huge_objects_are_refused_by_their_size(site):
     new.cli(*RESTORE, "--skip-damaged")
     expect(records(new, "plain"), before, "the restored records")
     expect(ask(new, *RESTORE)["was_complete"], True, "a repeated command")
-    new.kill()
 
 
 def test_damaged_metadata_fail_a_verification(site):
@@ -312,7 +307,6 @@ def test_damaged_metadata_fail_a_verification(site):
         expect(done.returncode, 10, f"the exit code with a damaged {path.name}")
         has(done.stdout, f"{path.name} has a wrong checksum")
         flip(path, 10)
-    node.kill()
 
 
 def kill_at_each_step(nodes):
@@ -345,7 +339,8 @@ def kill_the_runner(nodes):
     return text
 
 
-def between_sizes(site):
+@pytest.mark.soak
+def test_between_sizes(site):
     """From three nodes to three, to one, and past a half-restored node to three."""
     own = settings(site, "sizes")
     old = site.new_cluster("sizes-a", own)
@@ -372,7 +367,6 @@ def between_sizes(site):
         expect(records(new[0], "tiered")[:-1], before["tiered"], "a new record")
         old = new
     has(refused(half, *RESTORE), "has taken the store")
-    side_by_side([node.kill for node in (half, *old)])
 
 
 def closed_errors(node):
@@ -392,7 +386,8 @@ def closed_errors(node):
     return [part["ErrorCode"] for part in parts]
 
 
-def each_damage(site):
+@pytest.mark.soak
+def test_each_damage(site):
     """Three objects in each topic, and a mirror that must continue."""
     store, old = site.directory / "sound", site.node("restore-sound", settings(site, "sound"))
     site.plain.cli("topic", "create", "upstream", "--partitions", "1")
@@ -442,7 +437,8 @@ def each_damage(site):
         new.kill()
 
 
-def open_ends(site):
+@pytest.mark.soak
+def test_open_ends(site):
     """The backup ends within transactions, since a later one is open. `table` has gaps."""
     own = settings(site, "ends")
     old = site.node("ends-old", own | {"remote.log.backup.interval.ms": None})
@@ -495,10 +491,10 @@ def open_ends(site):
     consumer.close()
     counts = work(new, "jobs", "-n", "1", "--exec", "echo $RECORD_OFFSET $RECORD_DELIVERY_COUNT")
     expect(counts, ["1 2"], "the released job and its delivery count")
-    new.kill()
 
 
-def offsets_behind_their_output(site):
+@pytest.mark.soak
+def test_offsets_behind_their_output(site):
     """The node dies just after it has saved the offsets, between two uploads of the output."""
     store = site.directory / "behind"
     own = settings(site, "behind") | {"remote.log.backup.interval.ms": 4_000}
@@ -525,10 +521,10 @@ def offsets_behind_their_output(site):
     new.cli(*RESTORE)
     offset = ask(new, "group", "describe", "copiers")["partitions"][0]["committed"]
     assert 0 < offset <= len(records(new, "output")), f"the group is at {offset}"
-    new.kill()
 
 
-def a_killed_runner_of_held_leaders(site):
+@pytest.mark.soak
+def test_a_killed_runner_of_held_leaders(site):
     """The tiered partitions that the dead node has led alone get unclean elections."""
     own = settings(site, "held")
     lost = site.new_cluster("held-old", own, is_secured=False)
@@ -543,10 +539,10 @@ def a_killed_runner_of_held_leaders(site):
     side_by_side([node.kill for node in lost])
     kill_the_runner(new)
     expect(records(new[1], "tiered"), before, "the restored records")
-    side_by_side([node.kill for node in new])
 
 
-def a_deletion_beside_a_follower_that_waits(site):
+@pytest.mark.soak
+def test_a_deletion_beside_a_follower_that_waits(site):
     """A wiped follower needs the store, and so confirms no deletion while the store is absent."""
     own, store = settings(site, "absent"), site.directory / "absent"
     nodes = site.new_cluster("absent", own | {"remote.log.manager.task.interval.ms": 100}, False)
@@ -561,23 +557,15 @@ def a_deletion_beside_a_follower_that_waits(site):
     wiped = next(node for node in nodes[1:] if node.id != partition()["leader"])
     wiped.kill()
     store.rename(store.with_suffix(".away"))
-    shutil.rmtree(wiped.data)
-    checked([site.corelog, "format", "--config", wiped.file, "--cluster-id", CLUSTER_ID])
+    wiped.broker.wipe()
+    wiped.broker.format(CLUSTER_ID)
     wiped.start()
     eventually(lambda: "replica_awaits_store" in status(nodes[0]), True, "the follower's wait")
     done = nodes[0].attempt("topic", "delete-records", "tiered", "--before", "2", "-o", "json")
     expect((done.returncode, earliest(nodes[0], "tiered")), (0, 2), done.stderr)
     has(done.stderr, "the records are deleted", "tiered-0")
     expect(json.loads(done.stdout)["partitions"][0]["unconfirmed"], True, "the mark")
-    side_by_side([node.kill for node in nodes])
 
 
 def status(node):
     return node.attempt("cluster", "status", "-o", "json").stdout
-
-
-if os.environ.get("RESTORE_FULL"):
-    check_offsets_behind_their_output = offsets_behind_their_output
-    check_a_killed_runner_of_held_leaders = a_killed_runner_of_held_leaders
-    check_a_deletion_beside_a_follower_that_waits = a_deletion_beside_a_follower_that_waits
-    check_open_ends, check_each_damage, check_between_sizes = open_ends, each_damage, between_sizes

@@ -4,6 +4,7 @@ import json
 import re
 
 from tests.clients.security.secured import write_properties
+from tests.clients.services.nodes import PASSWORDS
 from tests.clients.services.test_advice import paste
 from tests.clients.services.test_cli import (
     ID,
@@ -16,7 +17,6 @@ from tests.clients.services.test_cli import (
     schema,
     serving,
 )
-from tests.clients.services.nodes import PASSWORDS
 from tests.clients.suite.report import expect
 
 
@@ -84,8 +84,6 @@ def test_each_difference_is_named(site):
         for name, target in (("gaps", "proto"), ("contract", "nothing")):
             node.registry.put(f"/config/{name}", {"alias": target}).ok()
     expect(set(differences(new, url)), rest, "with versions behind aliases")
-    old.kill()
-    new.kill()
 
 
 def test_a_default_level_and_two_logins(site):
@@ -113,8 +111,6 @@ def test_a_default_level_and_two_logins(site):
         assert new.registry.get("/config").ok()["validateFields"]
         assert found(new, "compare", "--old", url, *flags)["is_same"]
     expect(logins, {None, "Bearer old"}, "the logins at the old registry")
-    old.kill()
-    new.kill()
 
 
 def test_the_password_of_the_environment_is_not_for_the_old_registry(site):

@@ -5,11 +5,9 @@ import json
 import subprocess
 
 from tests.clients.security.secured import write_properties
-from tests.clients.services.test_cli import ID, NOTE, found, has, record, register, schema
-from tests.clients.services.test_serializers import ADAPTERS, INSTALLER, PYTHON
 from tests.clients.services.nodes import PASSWORDS
-from tests.clients.suite.clients import CACHE
-from tests.clients.suite.peer import Peer
+from tests.clients.services.test_cli import ID, NOTE, found, has, record, register, schema
+from tests.clients.services.test_serializers import PYTHON, adapter
 from tests.clients.suite.report import expect
 
 
@@ -98,14 +96,11 @@ def test_an_import_may_be_a_subject_of_the_same_command(site):
 def test_confluents_serializer_finds_the_files(site):
     node, shop = site.plain, write(site, "serializer", SHOP)
     listed = found(node, "register", "files-value", shop / "a-order.proto", "-I", shop)["schemas"]
-    if not PYTHON.exists():
-        subprocess.run([INSTALLER, CACHE, "serializers"], check=True)
     protoc = [PYTHON, "-m", "grpc_tools.protoc", "--include_imports", f"-I{shop}"]
     subprocess.run([*protoc, f"-o{shop}/set", "a-order.proto"], check=True)
-    python = Peer("python", [PYTHON, ADAPTERS / "adapter.py", shop / "set"], shop / "log", None)
-    written = python.call("write", url=node.registry.url, login="a:b", format="PROTOBUF",
-                          topic="files", message="Order", value={}, schema=None, mode="find", id=0)
-    python.stop()
+    with adapter("python", shop / "set") as python:
+        written = python.call("write", url=node.registry.url, login="a:b", format="PROTOBUF", id=0,
+                              topic="files", message="Order", value={}, schema=None, mode="find")
     expect(int.from_bytes(base64.b64decode(written["payload"])[1:5]), listed[-1]["id"], "the id")
 
 

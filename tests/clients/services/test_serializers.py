@@ -10,23 +10,32 @@ Protobuf's values are in its JSON mapping, and have the type `message`.
 """
 
 import base64
+import contextlib
 import dataclasses
 import json
 import os
 import pathlib
 import subprocess
+import sys
 
+import pytest
 from confluent_kafka import Producer
 
 from tests.clients.services.nodes import PASSWORDS
-from tests.clients.suite.clients import CACHE
 from tests.clients.suite.peer import Peer
 from tests.clients.suite.report import expect, side_by_side
+from tests.cluster import CACHE, install
+
+pytestmark = pytest.mark.xdist_group("services-serializers")
 
 HERE = pathlib.Path(__file__).resolve().parent
 ADAPTERS, PROTOS = HERE / "serializers", HERE / "serializers/protos"
-INSTALLER = HERE.parents[2] / "scripts/lib/client-tests.sh"
-PYTHON = CACHE / "services-venv/bin/python"
+PYTHON = sys.executable
+COMMANDS = {
+    "python": [PYTHON, ADAPTERS / "adapter.py"],
+    "go": [CACHE / "serializers-go"],
+    "js": ["node", ADAPTERS / "js/adapter.js"],
+}
 USER, PREFIX, HEADER = "dave", "serde-", "__value_schema_id"
 
 CUSTOMER, LINE = {"city": "Kraków", "zip": 30001}, {"sku": "a", "count": 2}
@@ -103,33 +112,45 @@ PROTOBUF = Format(
     (PROTOS / "serde-common/customer.proto").read_text(),
     'syntax = "proto3"; package other; message Other {}',
 )
-_peers = {}
+EACH_FORMAT = pytest.mark.parametrize("format", [AVRO, JSON, PROTOBUF], ids=lambda it: it.name)
 
 
-def languages(site):
-    """The adapters end with their standard input."""
-    if not _peers:
-        subprocess.run([INSTALLER, CACHE, "serializers"], check=True)
-        files = site.directory / "order.descriptors"
-        protoc = [PYTHON, "-m", "grpc_tools.protoc", "--include_imports", f"-I{PROTOS}"]
-        subprocess.run([*protoc, f"-o{files}", "order.proto"], check=True)
-        site.secured.allow(USER, "--operation", "write", "--topic", PREFIX, "--prefixed")
-        environment = os.environ | {"NODE_PATH": f"{CACHE}/serializers-js/node_modules"}
-        for name, command in {
-            "python": [PYTHON, ADAPTERS / "adapter.py"],
-            "go": [CACHE / "serializers-go"],
-            "js": ["node", ADAPTERS / "js/adapter.js"],
-        }.items():
-            log = CACHE / f"serializers-{name}.log"
-            _peers[name] = Peer(name, [*command, files], log, environment)
-    return _peers
+@contextlib.contextmanager
+def peer(name, command, **variables):
+    """Its errors are part of the test's output."""
+    peer = Peer(name, command, "/dev/stderr", os.environ | variables)
+    try:
+        yield peer
+    finally:
+        peer.stop()
+
+
+def adapter(language, descriptors):
+    modules = f"{CACHE}/serializers-js/node_modules"
+    return peer(language, [*COMMANDS[language], descriptors], NODE_PATH=modules)
+
+
+@pytest.fixture(scope="module")
+def languages(tmp_path_factory):
+    install("serializers")
+    files = tmp_path_factory.mktemp("serializers") / "order.descriptors"
+    protoc = [PYTHON, "-m", "grpc_tools.protoc", "--include_imports", f"-I{PROTOS}"]
+    subprocess.run([*protoc, f"-o{files}", "order.proto"], check=True)
+    with contextlib.ExitStack() as running:
+        yield {name: running.enter_context(adapter(name, files)) for name in COMMANDS}
+
+
+@pytest.fixture
+def node(site):
+    site.secured.allow(USER, "--operation", "write", "--topic", PREFIX, "--prefixed")
+    return site.secured
 
 
 class Topic:
     """A new topic that demands registered schemas, and the records that were written for it."""
 
-    def __init__(self, site, format, name):
-        self.node, self.format, self.peers = site.secured, format, languages(site)
+    def __init__(self, node, languages, format, name):
+        self.node, self.format, self.peers = node, format, languages
         self.name = f"{PREFIX}{format.name.lower()}-{name}"
         self.subject, self.written = f"/subjects/{self.name}-value", []
         cluster = self.node.rest.get("/v3/clusters").ok()["data"][0]["cluster_id"]
@@ -200,10 +221,11 @@ class Topic:
             expect(found, self.format.values[message], f"{self.name}, read in {language}")
 
 
-def own_schemas(site, format):
+@EACH_FORMAT
+def test_own_schemas(node, languages, format):
     """Each language registers the schema that it derives, and finds it again."""
-    for language in languages(site):
-        topic = Topic(site, format, language)
+    for language in languages:
+        topic = Topic(node, languages, format, language)
         id = topic.write(language, "register")
         stored = topic.node.registry.get(f"{topic.subject}/versions/latest").ok()
         expect((stored["id"], stored["version"]), (id, 1), f"the schema of {language}")
@@ -216,9 +238,10 @@ def own_schemas(site, format):
         topic.expect_readable()
 
 
-def references(site, format):
+@EACH_FORMAT
+def test_references(node, languages, format):
     """All languages and the proxy write with a schema that an operator has registered."""
-    topic = Topic(site, format, "referring")
+    topic = Topic(node, languages, format, "referring")
     referred = f"{topic.name}-customer"
     topic.register(format.referred, f"/subjects/{referred}")
     reference = {"name": format.reference, "subject": referred, "version": 1}
@@ -237,22 +260,10 @@ def references(site, format):
         topic.expect_read_by(language)
 
 
-def test_avro(site):
-    own_schemas(site, AVRO)
-
-
-def test_json_schema(site):
-    own_schemas(site, JSON)
-
-
-def test_protobuf(site):
-    own_schemas(site, PROTOBUF)
-
-
-def test_protobuf_text_and_descriptor_are_one_version(site):
+def test_protobuf_text_and_descriptor_are_one_version(node, languages):
     """Go sends a file's text, and the others send its descriptor."""
     for first in ("go", "python"):
-        topic = Topic(site, PROTOBUF, f"{first}-first")
+        topic = Topic(node, languages, PROTOBUF, f"{first}-first")
         id = topic.write(first, "register")
         for language in topic.peers:
             for mode in ("look-up", "register"):
@@ -261,28 +272,16 @@ def test_protobuf_text_and_descriptor_are_one_version(site):
     expect(topic.node.registry.get(versions).ok(), [1], "the versions of the imported file")
 
 
-def test_avro_references(site):
-    references(site, AVRO)
-
-
-def test_json_schema_references(site):
-    references(site, JSON)
-
-
-def test_protobuf_references(site):
-    references(site, PROTOBUF)
-
-
-def test_refusals_reach_the_application(site):
-    for format in (AVRO, JSON, PROTOBUF):
-        topic = Topic(site, format, "refused")
-        topic.register(format.incompatible)
-        for language in topic.peers:
-            for mode, login, code in (
-                ("register", f"{USER}:{PASSWORDS[USER]}", "409"),
-                ("look-up", f"{USER}:{PASSWORDS[USER]}", "4040"),
-                ("register", f"nobody:{PASSWORDS['nobody']}", "403"),
-                ("register", f"{USER}:wrong", "401"),
-            ):
-                why = topic.refusal(language, mode, login=login)
-                expect(code in why, True, f"the code {code} in {why}")
+@EACH_FORMAT
+def test_refusals_reach_the_application(node, languages, format):
+    topic = Topic(node, languages, format, "refused")
+    topic.register(format.incompatible)
+    for language in topic.peers:
+        for mode, login, code in (
+            ("register", f"{USER}:{PASSWORDS[USER]}", "409"),
+            ("look-up", f"{USER}:{PASSWORDS[USER]}", "4040"),
+            ("register", f"nobody:{PASSWORDS['nobody']}", "403"),
+            ("register", f"{USER}:wrong", "401"),
+        ):
+            why = topic.refusal(language, mode, login=login)
+            expect(code in why, True, f"the code {code} in {why}")

@@ -10,6 +10,7 @@ import uuid
 from tests.clients.differential import codec
 from tests.clients.differential.connection import Connection
 from tests.clients.python.protocol import Unsupported
+from tests.clients.services.nodes import PASSWORDS
 from tests.clients.services.test_queues import (
     ask,
     dead_letters,
@@ -21,7 +22,6 @@ from tests.clients.services.test_queues import (
     work,
     worker,
 )
-from tests.clients.services.nodes import PASSWORDS
 from tests.clients.suite.report import eventually, expect
 
 TOPIC, SET = 2, 0
@@ -91,7 +91,6 @@ def test_sessions_that_end_in_a_handover_release_their_records(site):
                 time.sleep(0.00001)
                 connection.disconnect()
         expect(pinning.result()["Responses"][0]["ErrorCode"], 0, "the pin's error")
-    node.kill()
 
 
 def attributes(node, topic):

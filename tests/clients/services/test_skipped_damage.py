@@ -11,9 +11,6 @@ import subprocess
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from tests.clients.differential.batches import TRANSACTIONAL, batch
-from tests.clients.services.test_cli import record, schema
-from tests.clients.services.test_queues import ask, describe, queue
-from tests.clients.services.test_shares import connect
 from tests.clients.services.loss_support import (
     SETTINGS,
     add_jobs,
@@ -25,6 +22,9 @@ from tests.clients.services.loss_support import (
     pass_jobs,
     take,
 )
+from tests.clients.services.test_cli import record, schema
+from tests.clients.services.test_queues import ask, describe, queue
+from tests.clients.services.test_shares import connect
 from tests.clients.suite.report import eventually, expect
 
 WAIT_S = 60
@@ -211,7 +211,8 @@ def test_the_metadata_log_is_never_skipped(site):
         assert skip.returncode, skip
         node.broker.stop()
         damage(path, LAST)
-        start = subprocess.run(node.broker.command, capture_output=True, text=True, timeout=WAIT_S)
+        start = subprocess.run(
+            node.broker.command(), capture_output=True, text=True, timeout=WAIT_S)
         assert start.returncode and "is damaged" in start.stderr, start
         damage(path, LAST)  # flips the bit back, as a backup would
         node.start()

@@ -1,7 +1,5 @@
-#!/usr/bin/env python3
 """Runs the example of docs/sql.md, and tables of every kind, through scripts/sql on Flink."""
 
-import argparse
 import contextlib
 import functools
 import json
@@ -9,38 +7,28 @@ import os
 import pathlib
 import re
 import shutil
-import signal
 import subprocess
-import sys
 import tempfile
 from decimal import Decimal
 
-HERE = pathlib.Path(__file__).resolve().parent
-CLIENTS, ROOT = HERE.parent, HERE.parents[2]
-
-# This environment has Confluent's serializers.
-VENV = CLIENTS / ".cache/services-venv"
-if pathlib.Path(sys.prefix).resolve() != VENV.resolve():
-    subprocess.run([ROOT / "scripts/lib/client-tests.sh", VENV.parent, "services-python"],
-                   check=True)
-    os.execv(VENV / "bin/python", [VENV / "bin/python", *sys.argv])
-
-import sql as script  # noqa: E402
-from confluent_kafka import Producer  # noqa: E402
-from confluent_kafka.schema_registry import SchemaRegistryClient  # noqa: E402
+import pytest
+import sql as script
+from confluent_kafka import Producer
+from confluent_kafka.schema_registry import SchemaRegistryClient
 
 from tests.clients.services.flink.cases import logical, money
 from tests.clients.services.flink.confluent import Avro, Json, Protobuf, record
-from tests.clients.services.flink.conversions import Conversions
 from tests.clients.services.flink.shop import Shop
-from tests.clients.services.nodes import PASSWORDS, Site
+from tests.clients.services.nodes import PASSWORDS
 from tests.clients.services.web import Web
-from tests.clients.suite.report import Report, eventually, expect
+from tests.clients.suite.report import eventually, expect
 from tests.clients.suite.tools import checked
 from tests.cluster.ports import free_port
 
+pytestmark = pytest.mark.soak
+
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 PAGE = (ROOT / "docs/sql.md").read_text()
-LOG = CLIENTS / ".cache/sql.log"
 FLINK_S = 1800
 PEOPLE = {"type": "object", "properties": {
     "id": {"type": "integer"}, "it's": {"type": "string"}, "score": {"type": "number"},
@@ -50,6 +38,11 @@ PEOPLE = {"type": "object", "properties": {
     "seen": {"type": "string", "format": "date-time"}}}
 PERSON = {"id": 9007199254740993, "it's": "Zoë", "score": 2, "ok": True, "tags": ["a"],
           "home": {"zip": 7}, "born": "2000-02-29", "seen": "2030-01-31T12:00:00.250Z"}
+
+
+@pytest.fixture(autouse=True)
+def quick_jvms(monkeypatch):
+    monkeypatch.setenv("JDK_JAVA_OPTIONS", "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC")
 
 
 def blocks(language):
@@ -77,14 +70,13 @@ def sql(node, statements, *flags, code=0, program=ROOT / "scripts/sql", scheme="
                    "--registry", node.registry.url.replace("http", scheme)]
         done = subprocess.run(command, capture_output=True, encoding="utf-8", timeout=FLINK_S,
                               env=os.environ | variables | {"TMPDIR": scratch})
-        with LOG.open("a") as log:
-            log.write(done.stderr + done.stdout)
-        expect(done.returncode, code, f"the exit code (see {LOG})")
+        print(done.stderr + done.stdout)
+        expect(done.returncode, code, "the exit code")
         expect(os.listdir(scratch), [], "temporary files")
     return done
 
 
-def example(site):
+def test_example(site):
     node = site.plain
     path = f"{pathlib.Path(site.corelog).parent}:{os.environ['PATH']}"
     environment = os.environ | {"PATH": path, "CORELOG_BOOTSTRAP": node.bootstrap,
@@ -100,7 +92,7 @@ def example(site):
     expect(sorted(paid.splitlines()), blocks("json")[1].splitlines(), "the Avro topic")
 
 
-def every_kind_of_table_with_a_login(site):
+def test_every_kind_of_table_with_a_login(site):
     node = site.secured
     plain = {"a`b": [1, 2], "event_time": {"select": "x"}, "at": "2030-01-31T12:00:00.250Z"}
     schemas = {"people": ("JSON", json.dumps(PEOPLE)), "proto": ("PROTOBUF", "message M {}")}
@@ -152,7 +144,7 @@ def windows_with_late_records(node):
         END;"""
 
 
-def a_bounded_query_has_every_row_and_no_cut_value(site):
+def test_a_bounded_query_has_every_row_and_no_cut_value(site):
     node = site.node("sql-plain")
     first = '{"price":1,"at":"2030-01-31T12:00:00.25Z","note":null}'
     for topic, text in ("prices", '{"price":19.99}\n' + '{"price":20}\n' * 1000), ("copy", first):
@@ -168,10 +160,9 @@ def a_bounded_query_has_every_row_and_no_cut_value(site):
     assert "`sampled`: `price`: 19.99 does not fit BIGINT" in done.stderr, done.stderr
     assert "MODIFY WATERMARK" not in done.stderr, done.stderr
     expect(node.cli("consume", "copy").split(), [first, first.replace(":1,", ":2,")], "the copy")
-    node.kill()
 
 
-def json_schema_without_full_types_and_late_records(site):
+def test_json_schema_without_full_types_and_late_records(site):
     node = site.node("sql-simple")
     producer = Producer(node.kafka_config())
     fine = {"id": 7, "seen": "2030-01-31T12:00:00.250999Z"}
@@ -196,10 +187,9 @@ def json_schema_without_full_types_and_late_records(site):
     assert "`odd-value`: `id`: 7.5 does not fit BIGINT" in done.stderr, done.stderr
     copy = node.cli("consume", "copy", "--decode", "value", "--registry", node.registry.url)
     expect(list(map(json.loads, copy.splitlines())), [PERSON, fine], "the copy")
-    node.kill()
 
 
-def every_format_with_tls_and_a_login(site):
+def test_every_format_with_tls_and_a_login(site):
     settings = {"schema.registry.security.protocol": "SASL_SSL", "ssl.keystore.type": "PEM",
                 "ssl.keystore.location": site.pki.server}
     node = site.node("sql-formats", settings, is_secured=True)
@@ -218,10 +208,9 @@ def every_format_with_tls_and_a_login(site):
     assert "`avro_joined-value`: `city`: NULL does not fit" in done.stderr, done.stdout[-500:]
     for shop in shops:
         shop.check()
-    node.kill()
 
 
-def the_pages_remedies_for_bad_records(site):
+def test_the_pages_remedies_for_bad_records(site):
     node = site.node("sql-remedies")
     client = SchemaRegistryClient({"url": node.registry.url})
     producer = Producer(node.kafka_config())
@@ -255,7 +244,6 @@ def the_pages_remedies_for_bad_records(site):
         "amount": 0.1251, "at": "00:00:01.5", "m": {"a": 7}, "times": ["2030-01-31T12:00:00", None],
         "raw_bytes": "/w==", "due": "2030-01-31", "counts": {"x": 1}}, "the plain copy")
     assert "skipped a record of `payments-value`" in done.stderr, done.stderr
-    node.kill()
 
 
 def installed_copy(directory):
@@ -299,7 +287,7 @@ def flink_cluster(directory):
         yield Web(port)
 
 
-def a_job_on_a_cluster_outlives_an_installed_script(site):
+def test_a_job_on_a_cluster_outlives_an_installed_script(site):
     node, registry = site.plain, ("--registry", site.plain.registry.url)
     for topic in ("source", "sink"):
         node.cli("topic", "create", topic)
@@ -324,33 +312,3 @@ def a_job_on_a_cluster_outlives_an_installed_script(site):
         node.cli("produce", "source", input='{"n": 2}')
         copied = functools.partial(node.cli, "consume", "sink", "--decode", "value", *registry)
         eventually(copied, '{"n":10}\n{"n":20}\n', "the job's records", wait_s=300)
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--corelog", metavar="BINARY", required=True, help="the broker to test")
-    parser.add_argument("--only", metavar="TEXT", action="append", help="tests that contain it")
-    parser.add_argument("--dir", metavar="DIR", help="where the brokers keep their data")
-    chosen = parser.parse_args()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("stopped"))
-    os.environ["JDK_JAVA_OPTIONS"] = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
-    LOG.parent.mkdir(exist_ok=True)
-    LOG.write_text("")
-    report = Report(chosen.only)
-    with tempfile.TemporaryDirectory(dir=chosen.dir) as data, contextlib.ExitStack() as running:
-        site = Site(str(pathlib.Path(chosen.corelog).resolve()), pathlib.Path(data).resolve())
-        running.callback(site.stop)
-        with Conversions(site) as conversions:
-            for name, body in conversions.tests():
-                report.test(f"sql/format/{name.lower().replace('_', '-')}", body)
-        for body in (example, every_kind_of_table_with_a_login, every_format_with_tls_and_a_login,
-                     a_bounded_query_has_every_row_and_no_cut_value,
-                     json_schema_without_full_types_and_late_records,
-                     the_pages_remedies_for_bad_records,
-                     a_job_on_a_cluster_outlives_an_installed_script):
-            report.test(f"sql/{body.__name__.replace('_', '-')}", functools.partial(body, site))
-    return report.close()
-
-
-if __name__ == "__main__":
-    sys.exit(main())

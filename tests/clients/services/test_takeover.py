@@ -77,7 +77,6 @@ def test_settings_and_old_clients(site):
     has(refusal, "The specified version 'a' is not a valid version id")
     node.cli("topic", "create", "t")
     node.cli("produce", "t", "--encode", "value", "--registry", web.url, input='{"a":1}')
-    node.kill()
 
 
 def test_the_stated_version_wins(site):
@@ -132,7 +131,6 @@ def test_one_user_cannot_fill_the_registry(site):
     for query in ("", "?permanent=true"):
         node.registry.delete(f"/subjects/alice-value{query}").ok()
     register(alice, "alice", record("a:int=0"))
-    node.kill()
 
 
 def test_an_oversized_topic(site):
@@ -161,7 +159,6 @@ def test_an_oversized_topic(site):
     restart(node, SMALL)
     walk(web, [("GET /subjects", ["new", names[-1]]), (f"GET /schemas/ids/{last}", record())])
     expect(register(web, "newer", record("b:int"))["id"], last + 2, "the next id")
-    node.kill()
 
 
 def test_a_full_node_surveys_many_keys(site):
@@ -187,4 +184,3 @@ def test_a_full_node_surveys_many_keys(site):
     walk(node.registry, [("GET /mode/m0", {"mode": "READONLY"})])
     expect(register(node.registry, "new", record("a:int"))["id"], len(large) + 2, "the next id")
     expect(node.metric("corelog_services_restarts_total"), 0, "restarts")
-    node.kill()

@@ -11,6 +11,7 @@ import re
 import struct
 import uuid
 
+import pytest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic
 
@@ -28,8 +29,8 @@ OFFSET_OUT_OF_RANGE, NOT_LEADER, NOT_ENOUGH_REPLICAS, INVALID_RECORD = 1, 6, 19,
 WAIT_S = 60
 
 
-@functools.cache
-def single(site):
+@pytest.fixture
+def node(site):
     """A node without services. It has two shards if the machine has two cores."""
     cores = ",".join(map(str, sorted(os.sched_getaffinity(0))[:2]))
     return site.node("validation", NO_SERVICES | {"cores": cores})
@@ -110,8 +111,7 @@ def metric(node, name):
     return float(re.search(rf"(?m)^{name} (\S+)$", page)[1])
 
 
-def test_configs(site):
-    node = single(site)
+def test_configs(node):
     admin = AdminClient(node.kafka_config())
 
     def described():
@@ -134,15 +134,15 @@ def test_configs(site):
     expect(verdict(connection, "configs", 1), 0, "a batch after validation")
 
 
-@functools.cache
-def registered(site):
-    """A connection to the single node, which has `_schemas` from now on."""
-    create_schemas(single(site))
-    return connect(single(site))
+@pytest.fixture
+def connection(node):
+    """A connection to the single node, which has `_schemas`."""
+    create_schemas(node)
+    return connect(node)
 
 
-def test_records(site):
-    node, connection, guid = single(site), registered(site), uuid.uuid4()
+def test_records(node, connection):
+    guid = uuid.uuid4()
     create(node, "orders", {KEYS: "true", VALUES: "true"})
     register(connection, "orders-key", 1)
     register(connection, "orders-value", 2, md5=base64.b64encode(guid.bytes).decode())
@@ -176,8 +176,7 @@ def test_records(site):
     expect(node.child(), None, "the process of the services")
 
 
-def test_record_errors(site):
-    node, connection = single(site), registered(site)
+def test_record_errors(node, connection):
     register(connection, "mixed-value", 10)
     create(node, "mixed", {VALUES: "true", "compression.type": "zstd"})
     mixed = [framed(10), framed(11), None, b"text", framed(10), framed(11)]
@@ -197,8 +196,7 @@ def test_record_errors(site):
     expect((answer["ErrorCode"], answer["BaseOffset"]), (0, 0), "the first stored batch")
 
 
-def test_strategies(site):
-    node, connection = single(site), registered(site)
+def test_strategies(node, connection):
     subjects = {20: "shop.Order", 21: "by-both-shop.Order", 22: "by-both-value", 23: "any-key"}
     subjects |= {25: "shop.Other", 26: "by-both-eu-shop.Order"}
     for id, subject in subjects.items():
@@ -213,9 +211,8 @@ def test_strategies(site):
         expect(found, accepted, f"the ids of {strategy}")
 
 
-def test_transactions(site):
-    node = single(site)
-    register(registered(site), "payments-value", 30)
+def test_transactions(node, connection):
+    register(connection, "payments-value", 30)
     create(node, "payments", {VALUES: "true"})
     for payload, id in ((b"first", 30), (b"refused", 31), (b"last", 30)):
         producer = Producer(node.kafka_config() | {"transactional.id": "v", "log_level": 0})
@@ -227,8 +224,7 @@ def test_transactions(site):
     expect(values(node, "payments", 2), [framed(30, b"first"), framed(30, b"last")], "the records")
 
 
-def test_deletes_and_restart(site):
-    node, connection = single(site), registered(site)
+def test_deletes_and_restart(node, connection):
     create(node, "deletes", {VALUES: "true"})
     for version, id in enumerate((40, 41), 1):
         register(connection, "deletes-value", id, version)
@@ -265,8 +261,7 @@ def race(node, writers=6, rounds=10):
     return first + rounds
 
 
-def test_conditional_append(site):
-    node, connection = single(site), registered(site)
+def test_conditional_append(node, connection):
     create(node, "unconditional", {})
     expect(send(connection, "unconditional", noop(0))["ErrorCode"], 0, "the first batch")
     warnings = node.logged().count("WARN")

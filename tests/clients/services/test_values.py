@@ -11,13 +11,12 @@ import pickle
 import subprocess
 
 from tests.clients.services import avro_pairs
-from tests.clients.services.test_cli import ID, NOTE, client, has, record, register, run, serving
-from tests.clients.services.test_cli import schema as run_schema
-from tests.clients.services.test_serializers import ADAPTERS, INSTALLER, PYTHON
 from tests.clients.services.console_support import Console
 from tests.clients.services.rest_support import Proxy
+from tests.clients.services.test_cli import ID, NOTE, client, has, record, register, run, serving
+from tests.clients.services.test_cli import schema as run_schema
+from tests.clients.services.test_serializers import ADAPTERS, PYTHON
 from tests.clients.services.value_cases import Avro, JsonSchema
-from tests.clients.suite.clients import CACHE
 from tests.clients.suite.report import expect
 
 SEEDS = range(*map(int, os.environ.get("VALUE_SEEDS", "0:10").split(":")))
@@ -287,7 +286,6 @@ def generated_values(site, cases, kind):
         pairs += values
     topic.produce("\n".join(lines), "--json")
     stored, shown = topic.stored(), [one["value"] for one in topic.page("format=schema")]
-    subprocess.run([INSTALLER, CACHE, "services-python"], check=True)
     reader = [PYTHON, ADAPTERS / "read_values.py", topic.node.registry.url, kind, topic.name]
     read = pickle.loads(subprocess.check_output(reader, input=pickle.dumps(stored)))
     for found, (text, value) in zip(read, pairs, strict=True):

@@ -1,1 +1,1 @@
-"""The tests of ../sql for the format in scripts/lib/flink."""
+"""The tests of the format in scripts/lib/flink."""

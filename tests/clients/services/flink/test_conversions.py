@@ -1,27 +1,27 @@
 """The format in a plain JVM, between Confluent's serializers and a real registry."""
 
-import contextlib
-import functools
 import http.server
 import itertools
-import os
 import pathlib
 import re
 import threading
 import types
 import uuid
 
+import pytest
 import sql as script
 from confluent_kafka.schema_registry import Schema, SchemaRegistryClient
 
-from tests.clients.suite.clients import CACHE
-from tests.clients.suite.peer import Peer
+from tests.clients.services.test_serializers import peer
 from tests.clients.suite.report import expect
 from tests.clients.suite.tools import checked
+from tests.cluster.nodes import JVM
 from tests.cluster.ports import free_port
 
 from .cases import JSON_PRICE, PLAIN_READS, PRICE, READS, ROUND_TRIPS, STRING, WRITES, Refused
 from .confluent import IMPORTS, Avro, Json, Protobuf, decimal_message, json_object, record
+
+pytestmark = [pytest.mark.soak, pytest.mark.xdist_group("services-flink")]
 
 
 def options_in(ddl):
@@ -36,43 +36,30 @@ def judge(result, expected, found=lambda result: result["shown"]):
         expect(found(result), expected, "the value")
 
 
-class Conversions(contextlib.ExitStack):
-    def __init__(self, site):
-        super().__init__()
-        self.site, self.numbers = site, itertools.count()
+@pytest.fixture(scope="module")
+def java(tmp_path_factory):
+    classes, source = tmp_path_factory.mktemp("format"), pathlib.Path(__file__).parent
+    path = f"{script.install_format()}:{script.format_class_path()}:{classes}"
+    checked([*script.JAVAC, "-cp", path, "-d", classes, source / "Convert.java"], 600)
+    command = [*JVM, "-Dfile.encoding=UTF-8", "-cp", path, "corelog.flink.Convert"]
+    with peer("the format", command) as java:
+        yield java
 
-    def tests(self):
-        for body, rows in ((self.round_trip, ROUND_TRIPS), (self.read, READS),
-                           (self.write, WRITES)):
-            for number, row in enumerate(rows, 1):
-                yield f"{body.__name__}/{number}-{row[0].TYPE}", functools.partial(body, *row)
-        for number, row in enumerate(PLAIN_READS, 1):
-            yield f"plain/{number}", functools.partial(self.plain, *row)
-        for body in (self.framing, self.single_columns, self.message_indexes, self.syntaxes,
-                     self.registered_by_the_serializer, self.references, self.rules, self.tls,
-                     self.namesakes, self.other_values_among_strings, self.a_proxy_without_a_route,
-                     self.decimals_of_connect, self.protobuf_of_connect):
-            yield body.__name__, body
 
-    @functools.cached_property
-    def node(self):
-        node = self.site.node("sql-conversions")
-        node.cli("topic", "create", "empty")
-        return node
+def each(names, rows):
+    """A row's id is its number, and its format if it has one."""
+    ids = [f"{number}-{row[0].TYPE}" if names.startswith("kind") else str(number)
+           for number, row in enumerate(rows, 1)]
+    return pytest.mark.parametrize(names, rows, ids=ids)
 
-    @functools.cached_property
-    def client(self):
-        return SchemaRegistryClient({"url": self.node.registry.url})
 
-    @functools.cached_property
-    def java(self):
-        classes, source = self.site.directory, pathlib.Path(__file__).with_name("Convert.java")
-        path = f"{script.install_format()}:{script.format_class_path()}:{classes}"
-        checked([*script.JAVAC, "-cp", path, "-d", classes, source], 600)
-        command = ["java", "-Dfile.encoding=UTF-8", "-cp", path, "corelog.flink.Convert"]
-        peer = Peer("the format", command, CACHE / "sql.log", os.environ)
-        self.callback(peer.stop)
-        return peer
+class TestConversions:
+    @pytest.fixture(autouse=True)
+    def start(self, site, java):
+        self.site, self.java, self.numbers = site, java, itertools.count()
+        self.node = site.plain
+        self.node.cli("topic", "create", "empty")
+        self.client = SchemaRegistryClient({"url": self.node.registry.url})
 
     def subject(self, kind, *schema):
         return kind(self.client, f"t{next(self.numbers)}-value", *schema)
@@ -103,25 +90,29 @@ class Conversions(contextlib.ExitStack):
         same = subject.read if isinstance(subject, Json) else bytes.hex
         expect(same(bytes.fromhex(result["record"])), same(data), "the copy")
 
-    def round_trip(self, kind, field, value, column, shown):
+    @each("kind, field, value, column, shown", ROUND_TRIPS)
+    def test_round_trip(self, kind, field, value, column, shown):
         subject = self.field(kind, field)
         self.copy(subject, subject.write({"v": value}), column, shown)
 
-    def read(self, kind, written, value, field, column, shown):
+    @each("kind, written, value, field, column, shown", READS)
+    def test_read(self, kind, written, value, field, column, shown):
         data = self.field(kind, written).write({"v": value})
         judge(self.convert(column, data, self.options(self.field(kind, field))), shown)
 
-    def write(self, kind, column, value, field, expected):
+    @each("kind, column, value, field, expected", WRITES)
+    def test_write(self, kind, column, value, field, expected):
         source, sink = self.field(Json, {}), self.field(kind, field)
         result = self.convert(column, source.write({"v": value}), self.options(source),
                               self.options(sink))
         assert "shown" in result, result
         judge(result, expected, lambda it: sink.read(bytes.fromhex(it["record"]))["v"])
 
-    def plain(self, text, column, shown):
+    @each("text, column, shown", PLAIN_READS)
+    def test_plain(self, text, column, shown):
         judge(self.convert(column, f'{{"v": {text}}}'.encode(), None), shown)
 
-    def framing(self):
+    def test_framing(self):
         subject, other = self.field(Avro, "int"), self.subject(Avro, record("Other", v="int"))
         data, foreign = subject.write({"v": 1}), other.write({"v": 1})
         guid = uuid.UUID(self.client.get_latest_version(subject.subject).guid)
@@ -141,20 +132,20 @@ class Conversions(contextlib.ExitStack):
                 (foreign, {"skip-other-types": True}, "no row")):
             judge(self.convert("INT", given, self.options(subject) | options), expected)
 
-    def namesakes(self):
+    def test_namesakes(self):
         own, other = (self.subject(Avro, record(f"{it}.Created", v="int")) for it in "ab")
         for writer, skips, shown in (own, True, "1"), (other, True, "no row"), (other, False, "1"):
             options = self.options(own) | {"skip-other-types": skips}
             judge(self.convert("INT", writer.write({"v": 1}), options), shown)
 
-    def other_values_among_strings(self):
+    def test_other_values_among_strings(self):
         subject = self.field(Json, {"type": "object", "patternProperties": {"^s": STRING}})
         for value, expected in ({"s": "5"}, "{s=5}"), ({"n": 5}, Refused("quote-mixed")):
             options = self.options(subject) | {"quote-mixed": True}
             data = subject.write({"v": value})
             judge(self.convert("MAP<STRING, STRING>", data, options), expected)
 
-    def a_proxy_without_a_route(self):
+    def test_a_proxy_without_a_route(self):
         class Proxy(http.server.BaseHTTPRequestHandler):
             def do_GET(self):
                 self.wfile.write(b"HTTP/1.0 404 Not Found\r\n\r\nno route")
@@ -167,7 +158,7 @@ class Conversions(contextlib.ExitStack):
             proxy.shutdown()
         judge(result, "1")
 
-    def decimals_of_connect(self):
+    def test_decimals_of_connect(self):
         """By default, Connect's converter writes the unscaled number in base64."""
         price = JSON_PRICE | {"connect.type": "bytes"}
         coarse = price | {"connect.parameters": {"scale": "1"}}
@@ -179,7 +170,7 @@ class Conversions(contextlib.ExitStack):
             data = self.field(Json, field).write({})[:5] + b'{"v":"%s"}' % text
             judge(self.convert("DECIMAL(9, 2)", data, table), expected)
 
-    def protobuf_of_connect(self):
+    def test_protobuf_of_connect(self):
         """Names that protoc refuses."""
         text = """syntax = "proto3"; package my-db.shop;
             message M { V v = 1; message V { int32 id = 1; int32 _id = 2; } }"""
@@ -189,7 +180,7 @@ class Conversions(contextlib.ExitStack):
         self.copy(subject, data, "ROW<`id` INT, `_id` INT>", "{id=1, _id=2}",
                   "--value-message", "my-db.shop.M")
 
-    def single_columns(self):
+    def test_single_columns(self):
         for kind, schema, value, column, shown in (
                 (Avro, {"type": "string"}, "a", "STRING", "a"),
                 (Avro, {"type": "bytes"}, b"\2\xff", "BYTES", "02ff"),
@@ -197,7 +188,7 @@ class Conversions(contextlib.ExitStack):
             subject = self.subject(kind, schema)
             self.copy(subject, subject.write(value), column, shown)
 
-    def message_indexes(self):
+    def test_message_indexes(self):
         subject = self.subject(Protobuf, """syntax = "proto3"; package p;
             message A { int32 v = 1; }
             message B { int32 v = 1; message C { int32 v = 1; } message D { int32 v = 1; } }""")
@@ -207,7 +198,7 @@ class Conversions(contextlib.ExitStack):
         for given, why in ((data, "the type p.B.D"), (data[:5] + b"\2\4", "no message at")):
             judge(self.convert("INT", given, self.options(subject)), Refused(why))
 
-    def syntaxes(self):
+    def test_syntaxes(self):
         subject = self.subject(Protobuf, 'syntax = "proto2"; message M { optional string v = 1; }')
         data = subject.write({"v": "a"})[:-1] + b"\xff"
         judge(self.convert("STRING", data, self.options(subject)), Refused("UTF-8"))
@@ -220,13 +211,13 @@ class Conversions(contextlib.ExitStack):
             subject = self.subject(Protobuf, f"{syntax}; message M {{ {field} }}")
             self.copy(subject, subject.write({"v": value}), column, shown)
 
-    def registered_by_the_serializer(self):
+    def test_registered_by_the_serializer(self):
         subject = self.field(Protobuf, f"map<int32, bool> m = 1; message N {{ {PRICE} }}")
         subject.context.topic, subject.subject, subject.config = "own", "own-value", {}
         data = subject.write({"v": decimal_message(1250, 2)}, "M.N")
         self.copy(subject, data, "DECIMAL(9, 2)", "12.50", "--value-message", "N")
 
-    def references(self):
+    def test_references(self):
         draft = {"$schema": "https://json-schema.org/draft/2020-12/schema"}
         short = {"$defs": {"s": {"type": "string", "maxLength": 1}}}
         for name, root in (("dir/s.json", {}), ("urn:example:s", draft)):
@@ -236,14 +227,14 @@ class Conversions(contextlib.ExitStack):
             options = self.options(subject)
             judge(self.convert("STRING", b'{"v":"55"}', options, options), Refused("at most 1"))
 
-    def rules(self):
+    def test_rules(self):
         rule = {"name": "r", "kind": "TRANSFORM", "mode": "WRITEREAD", "type": "ENCRYPT"}
         body = {"schemaType": "JSON", "schema": "{}", "ruleSet": {"domainRules": [rule]}}
         self.node.registry.post("/subjects/ruled/versions", body).ok()
         options = {"url": self.node.registry.url, "subject": "ruled"}
         judge(self.convert("STRING", b'{"v":"a"}', options, options), Refused("has rules"))
 
-    def tls(self):
+    def test_tls(self):
         pki = self.site.pki
         trust = {"ssl.truststore.type": "PEM", "ssl.truststore.location": pki.ca}
         node = self.site.node("sql-mutual", trust | {
@@ -270,4 +261,3 @@ class Conversions(contextlib.ExitStack):
                 ({"ssl.enabled.protocols": "TLSv1.2"}, Refused("TLS")),
                 ({"ssl.typo": ""}, Refused("no option 'ssl.typo'"))):
             judge(self.convert("INT", data, options | changes), expected)
-        node.kill()

@@ -7,17 +7,16 @@ import pathlib
 import subprocess
 import sys
 
-HERE, OUT = pathlib.Path(__file__).resolve().parent, pathlib.Path(sys.argv[1])
-sys.path += [str(HERE.parents[1] / "python"), str(OUT)]
-
-from confluent_kafka.schema_registry import SchemaRegistryClient, protobuf  # noqa: E402
-from confluent_kafka.serialization import MessageField, SerializationContext  # noqa: E402
-from google.protobuf import descriptor_pool, json_format, message_factory  # noqa: E402
-from google.protobuf.wrappers_pb2 import DoubleValue  # noqa: E402
+from confluent_kafka.schema_registry import SchemaRegistryClient, protobuf
+from confluent_kafka.serialization import MessageField, SerializationContext
+from google.protobuf import descriptor_pool, json_format, message_factory
+from google.protobuf.wrappers_pb2 import DoubleValue
 
 from tests.clients.python.protocol import serve
 from tests.clients.services.protobuf.generate import File, Values
 
+# OUT is on PYTHONPATH, for the modules that protoc generates.
+HERE, OUT = pathlib.Path(__file__).resolve().parent, pathlib.Path(sys.argv[1])
 RECORDS = 5
 
 
