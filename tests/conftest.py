@@ -19,6 +19,12 @@ def pytest_addoption(parser):
                      help="the broker to test")
     parser.addoption("--timings", action="store_true",
                      help="also fail on latency and on a single stall; needs an idle machine")
+    console = parser.getgroup("console", "the console in a browser; see tests/console/README.md")
+    console.addoption("--web", metavar="DIR", type=os.path.abspath,
+                      help="serve the page from DIR, not from the binary")
+    console.addoption("--screenshots", metavar="DIR", type=os.path.abspath, help="save pictures")
+    console.addoption("--traffic", metavar="SECONDS", type=int, default=30,
+                      help="before the shop's pictures")
 
 
 def pytest_configure(config):

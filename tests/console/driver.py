@@ -36,6 +36,12 @@ class Driver:
                 return message.get("result")
         raise RuntimeError(f"{MAIN} has ended with status {self.process.wait()}")
 
+    def run(self, name):
+        try:
+            self.ask({"run": name})
+        finally:
+            self.fixtures.end_test()
+
     def serve(self, message):
         try:
             reply = {"result": getattr(self.fixtures, message["call"])(**message["arguments"])}
@@ -43,7 +49,7 @@ class Driver:
             reply = {"failure": f"{type(error).__name__}: {error}"}
         self.send(reply | {"id": message["id"]})
 
-    def stop(self):
+    def close(self):
         """At the end of its input the process closes the browser."""
         with contextlib.suppress(OSError):
             self.process.stdin.close()

@@ -1,11 +1,10 @@
-"""What the specs ask the runner for: nodes with a console, and Kafka clients."""
+"""What the specs ask pytest for: nodes with a console, and Kafka clients."""
 
 import itertools
 import json
 import pathlib
 
 from tests.clients.security import identity
-from tests.clients.security.secured import write_properties
 from tests.clients.services.console_support import BY_CERTIFICATE, tls_settings
 from tests.clients.services.nodes import PASSWORDS
 from tests.clients.suite.report import eventually, side_by_side
@@ -19,7 +18,7 @@ class Fixtures:
     def __init__(self, site):
         self.site, self.numbers = site, itertools.count(1)
         self.shared, self.singles, self.clients = [], [], {}
-        # The first files of the nodes that run with other settings.
+        # The first settings of the nodes that run with other settings.
         self.originals = {}
         self.connect_port, self.closed_port = free_port(), free_port()
 
@@ -31,7 +30,6 @@ class Fixtures:
         return {
             "console.connect.clusters": f"main={closed}|{worker},down={closed}",
             "rest.listener": None,
-            "transaction.state.log.num.partitions": 3,
         }
 
     def describe(self, node):
@@ -92,11 +90,9 @@ class Fixtures:
 
     def restart(self, node, settings):
         found = self.find(node)
-        original = self.originals.setdefault(found, found.file.read_text())
-        merged = dict(line.split("=", 1) for line in original.splitlines()) | settings
-        write_properties(found.file, {name: it for name, it in merged.items() if it is not None})
-        found.broker.stop()
-        found.start()
+        found.broker.settings = self.originals.setdefault(found, found.broker.settings)
+        found.change(settings)
+        found.broker.restart()
 
     def produce(self, node, topic, records):
         return kafka_clients.produce(self.find(node).kafka_config(), topic, records)
@@ -123,10 +119,10 @@ class Fixtures:
             node.kill()
         changed = [node for node in self.shared if node in self.originals]
         for node in changed:
-            node.file.write_text(self.originals.pop(node))
-            node.broker.stop()
-            node.start()
-        down = [node for node in self.shared if node.broker.process.poll() is not None]
+            node.broker.settings = self.originals.pop(node)
+            if node.broker.is_running:
+                node.broker.restart()
+        down = [node for node in self.shared if not node.broker.is_running]
         side_by_side([node.start for node in down])
         self.close_clients()
         self.singles = []

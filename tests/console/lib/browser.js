@@ -2,7 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { CACHE, launch } from "./chromium.js";
+import { launch } from "./chromium.js";
 import { node as sharedNode } from "./nodes.js";
 import { settled } from "./page.js";
 import { options } from "./runner.js";
@@ -105,7 +105,7 @@ export async function visit(page, path) {
 export async function savePages(testName) {
   const pages = contexts.flatMap((context) => context.pages());
   const saved = pages.map(async (page, index) => {
-    const path = join(CACHE, "console-failures", `${testName.replace(/\W+/g, "-")}-${index}.png`);
+    const path = join(options.directory, `${testName.replace(/\W+/g, "-")}-${index}.png`);
     return page.screenshot({ path, fullPage: true, timeout: 20_000 }).then(
       () => [path],
       () => [],

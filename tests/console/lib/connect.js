@@ -12,7 +12,6 @@ import { after, eventually, once, scratch, unique } from "./tests.js";
 
 const INSTALLER = fileURLToPath(new URL("../../../scripts/lib/client-tests.sh", import.meta.url));
 const VAULT = fileURLToPath(new URL("../connect/Vault.java", import.meta.url));
-const LOG = join(CACHE, "console-connect.log");
 const JARS = join(CACHE, "jars/*");
 const JVM = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"];
 const START_MS = 180_000;
@@ -55,7 +54,7 @@ export async function connectWorker() {
   const [shared, classes] = await Promise.all([node(), classPath()]);
   const [url, file] = [`http://127.0.0.1:${shared.connectPort}`, join(scratch(), "worker")];
   writeFileSync(file, settings(url, shared));
-  const log = openSync(LOG, "w");
+  const log = openSync(`${file}.log`, "w");
   const main = "org.apache.kafka.connect.cli.ConnectDistributed";
   const stdio = ["ignore", log, log];
   const java = spawn("java", [...JVM, "-Xmx160m", "-cp", classes, main, file], { stdio });
@@ -64,7 +63,7 @@ export async function connectWorker() {
   after(stop);
   const isUp = async () => java.exitCode !== null || (await fetch(`${url}/health`)).ok;
   await eventually(isUp, true, START_MS);
-  if (java.exitCode !== null) throw new Error(`the Connect worker has ended; see ${LOG}`);
+  if (java.exitCode !== null) throw new Error(readFileSync(`${file}.log`, "utf8").slice(-5000));
   const words = ([verb, ...rest]) => ["connect", verb, `--workers=${url}`, ...rest];
   return {
     stop,

@@ -1,4 +1,4 @@
-// Loads the specs, and runs the tests that the runner names.
+// Loads the specs, and runs the tests that pytest names.
 
 import { readdirSync } from "node:fs";
 import { closeBrowser, closePages, savePages } from "./browser.js";
@@ -15,7 +15,7 @@ process.on("unhandledRejection", (error) => fail(error));
 async function list() {
   const files = readdirSync(SPECS).filter((file) => file.endsWith(".js"));
   for (const file of files.sort()) await loadSpec(file.slice(0, -3), new URL(file, SPECS));
-  return [...tests].filter(([, one]) => one.isQuick || !options.isQuick).map(([name]) => name);
+  return [...tests.keys()];
 }
 
 /** The error's text, after the line of the spec that has led to it. */
@@ -32,17 +32,15 @@ async function run(name) {
   await new Promise((resolve, reject) => {
     fail = reject;
     timer = setTimeout(() => reject(new Error(`no end after ${TEST_MS} ms`)), TEST_MS);
-    tests.get(name).body().then(resolve, reject);
+    tests.get(name)().then(resolve, reject);
   }).catch(note);
   clearTimeout(timer);
   const pictures = failures.length > 0 ? await savePages(name) : [];
   failures.push(...(await closePages()));
   await cleanUp().catch(note);
   if (failures.length === 0) return;
-  // The runner's line has only the beginning.
   const details = [...failures, ...pictures.map((path) => `see ${path}`)].join("\n");
-  console.error(details.slice(0, 20_000).replace(/^/gm, "    "));
-  throw new Error(failures[0].split("\n")[0]);
+  throw new Error(details.slice(0, 20_000));
 }
 
 await serve((request) => (request.list ? list() : run(request.run)));

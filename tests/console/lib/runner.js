@@ -1,9 +1,9 @@
-// The link to the Python process `run`: its settings, its requests, and calls of its fixtures.
+// The link to pytest's process: its settings, its requests, and calls of its fixtures.
 
 import { createInterface } from "node:readline";
 
 /**
- * @type {{corelog: string, directory: string, isQuick: boolean, web: string | null,
+ * @type {{corelog: string, directory: string, web: string | null,
  *   screenshots: string | null, trafficSeconds: number}}
  */
 export const options = JSON.parse(process.argv[2]);
@@ -29,7 +29,7 @@ export async function call(name, args = {}) {
   return reply.result;
 }
 
-/** Answers each request with `handle`, until the runner closes the input. */
+/** Answers each request with `handle`, until pytest closes the input. */
 export async function serve(handle) {
   for await (const line of createInterface({ input: process.stdin })) {
     const message = JSON.parse(line);

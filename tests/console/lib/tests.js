@@ -9,30 +9,26 @@ import { options } from "./runner.js";
 /** The deadline of every wait. A shorter CONSOLE_WAIT_MS helps while a spec is written. */
 export const WAIT_MS = Number(process.env.CONSOLE_WAIT_MS ?? 60_000);
 
-/** @type {Map<string, {body: () => Promise<void>, isQuick: boolean}>} */
+/** @type {Map<string, () => Promise<void>>} */
 export const tests = new Map();
 const cleanUps = [];
 let area = "";
 let lastNumber = 0;
 
-/** A spec that does not load counts as one failed test. */
 export async function loadSpec(name, url) {
   area = name;
-  await import(url).catch((error) => test("load", () => Promise.reject(error)));
+  await import(url);
 }
 
-function declare(name, body, isQuick) {
-  const whole = `console/${area}/${name}`;
-  if (tests.has(whole)) throw new Error(`two tests are named ${whole}`);
-  tests.set(whole, { body: async () => body(), isQuick });
-}
-
+/** pytest finds a test by its line, which must start with the call and the name in quotes. */
 export function test(name, body) {
-  declare(name, body, true);
+  const whole = `${area}/${name}`;
+  if (tests.has(whole)) throw new Error(`two tests are named ${whole}`);
+  tests.set(whole, async () => body());
 }
 
-/** A test that `--quick` leaves out. */
-test.long = (name, body) => declare(name, body, false);
+/** A test that pytest marks as `soak`. */
+test.long = test;
 
 /** Runs `step` at the end of the running test, also after a failure. */
 export function after(step) {
@@ -55,7 +51,7 @@ export function unique(prefix) {
   return `${prefix}-${++lastNumber}`;
 }
 
-/** A new directory, which the runner removes. */
+/** A new directory, which pytest removes. */
 export function scratch() {
   return mkdtempSync(join(options.directory, "scratch-"));
 }

@@ -100,37 +100,38 @@ test.long("reset to the end, an offset, a time, and by a shift", async () => {
   }
 });
 
-for (const protocol of ["classic", "consumer"]) {
-  test.long(`members of the ${protocol} protocol, and why they rebalanced`, async () => {
-    const [topic, group] = [await filled(), unique(protocol)];
-    const join = (id) => {
-      const settings = { "group.protocol": protocol, "client.id": id };
-      return consumer(group, [topic], { settings, limit: 3 });
-    };
-    await join("first");
-    const second = await join("<b>second</b>");
-    const page = await open(path(group, "members"));
-    const assignments = async () => (await rows(page)).map((row) => row[3]).sort();
-    await eventually(assignments, [`${topic}: 0`, `${topic}: 1`]);
-    await see(page, "<b>second</b>", "Stable");
-    await screenshot(page, `groups-members-${protocol}`);
+async function members(protocol) {
+  const [topic, group] = [await filled(), unique(protocol)];
+  const join = (id) => {
+    const settings = { "group.protocol": protocol, "client.id": id };
+    return consumer(group, [topic], { settings, limit: 3 });
+  };
+  await join("first");
+  const second = await join("<b>second</b>");
+  const page = await open(path(group, "members"));
+  const assignments = async () => (await rows(page)).map((row) => row[3]).sort();
+  await eventually(assignments, [`${topic}: 0`, `${topic}: 1`]);
+  await see(page, "<b>second</b>", "Stable");
+  await screenshot(page, `groups-members-${protocol}`);
 
-    const dialog = await openAction(page, "Reset offsets");
-    await see(dialog, "The group has 2 members");
-    assert.match((await submit(dialog, { confirm: group, fails: true })).error, /it has members/);
-    const deletion = await act(page, "Delete", { confirm: group, fails: true });
-    assert.match(deletion.error, /it has members/);
+  const dialog = await openAction(page, "Reset offsets");
+  await see(dialog, "The group has 2 members");
+  assert.match((await submit(dialog, { confirm: group, fails: true })).error, /it has members/);
+  const deletion = await act(page, "Delete", { confirm: group, fails: true });
+  assert.match(deletion.error, /it has members/);
 
-    await second.close();
-    await visit(page, path(group, "rebalances"));
-    await see(page.locator("tbody tr").first(), /second.* left/);
-    await screenshot(page, `groups-rebalances-${protocol}`);
-    await visit(page, path(group));
-    await screenshot(page, `groups-lag-${protocol}`);
-    await visit(page, "/groups");
-    await screenshot(page, "groups-list");
-  });
+  await second.close();
+  await visit(page, path(group, "rebalances"));
+  await see(page.locator("tbody tr").first(), /second.* left/);
+  await screenshot(page, `groups-rebalances-${protocol}`);
+  await visit(page, path(group));
+  await screenshot(page, `groups-lag-${protocol}`);
+  await visit(page, "/groups");
+  await screenshot(page, "groups-list");
 }
+
+test.long("members of the classic protocol, and why they rebalanced", () => members("classic"));
+test.long("members of the consumer protocol, and why they rebalanced", () => members("consumer"));
 
 test.long("a user who may only describe a group sees its lag, and cannot delete it", async () => {
   const [topic, group, hidden] = [await filled(), unique("seen"), unique("hidden")];

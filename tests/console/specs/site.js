@@ -20,6 +20,7 @@ import {
   transaction,
 } from "../lib/index.js";
 import { archiveOrders, openShop } from "../lib/shop.js";
+import { tests } from "../lib/tests.js";
 import { idle, load, openWatched, VIEWS, walk, WORKER_VIEWS } from "../lib/views.js";
 
 const ALL_VIEWS = Object.values(VIEWS).flat();
@@ -63,23 +64,33 @@ async function outline(page) {
   return [page.url(), await page.title(), ...texts.map((text) => text.replace(/[\d,]+/g, ""))];
 }
 
-for (const [area, views] of Object.entries(VIEWS)) {
-  test.long(`looks/${area}`, async () => {
-    await openShop();
-    if (area === "connect") await archiveOrders();
-    const page = await openWatched();
-    await walk(page, area === "connect" ? WORKER_VIEWS : views, async (name, text) => {
-      await expectData(page, name, text);
-      const before = await outline(page);
-      await load(page);
-      assert.deepEqual(await outline(page), before);
-      for (const look of LOOKS) {
-        await dress(page, look);
-        await audit(page);
-      }
-    });
+async function looks(area) {
+  await openShop();
+  if (area === "connect") await archiveOrders();
+  const page = await openWatched();
+  await walk(page, area === "connect" ? WORKER_VIEWS : VIEWS[area], async (name, text) => {
+    await expectData(page, name, text);
+    const before = await outline(page);
+    await load(page);
+    assert.deepEqual(await outline(page), before);
+    for (const look of LOOKS) {
+      await dress(page, look);
+      await audit(page);
+    }
   });
 }
+
+test.long("looks/overview", () => looks("overview"));
+test.long("looks/nodes", () => looks("nodes"));
+test.long("looks/mirrors", () => looks("mirrors"));
+test.long("looks/topics", () => looks("topics"));
+test.long("looks/records", () => looks("records"));
+test.long("looks/groups", () => looks("groups"));
+test.long("looks/transactions", () => looks("transactions"));
+test.long("looks/schemas", () => looks("schemas"));
+test.long("looks/security", () => looks("security"));
+test.long("looks/connect", () => looks("connect"));
+for (const area of Object.keys(VIEWS)) assert.ok(tests.has(`site/looks/${area}`), area);
 
 test.long("looks/login-and-unknown-page", async () => {
   for (const [user, text] of [[null, "Log in"], ["admin", "Page not found"]]) {
@@ -96,7 +107,7 @@ test.long("looks/login-and-unknown-page", async () => {
 const SECRETS = /page-views|fulfilment|nightly|billing-1|checkout|espresso|shipments|orders-failed/;
 const DENIAL = /you may|denied|not authori[sz]ed|\brights?\b|permission|allowed|\bACLs? /i;
 
-test("no-rights", async () => {
+async function withoutRights(views) {
   await openShop();
   const page = await openWatched({ user: "nobody" });
   const [answers, unexplained] = [[], []];
@@ -105,7 +116,6 @@ test("no-rights", async () => {
     // The body is gone once the page has navigated.
     answers.push(request.response().then((response) => response.text()).catch(() => ""));
   });
-  const views = options.isQuick ? Object.values(VIEWS).map((all) => all.at(-1)) : ALL_VIEWS;
   await walk(page, views, async (name, text) => {
     const shown = await textOf(page.locator("main"));
     assert.doesNotMatch(shown, SECRETS);
@@ -117,7 +127,10 @@ test("no-rights", async () => {
   assert.ok(bodies.length >= views.length, "the answers were recorded");
   for (const body of bodies) assert.doesNotMatch(body, SECRETS);
   assert.ok(unexplained.length === 0, `no word of rights in ${unexplained.join("\n")}`);
-});
+}
+
+test("no-rights", () => withoutRights(Object.values(VIEWS).map((all) => all.at(-1))));
+test.long("no-rights/every-view", () => withoutRights(ALL_VIEWS));
 
 // Dialogs that change nothing.
 const READING = /^(Check|Export|Explain|Show)/;
@@ -146,14 +159,6 @@ test.long("read-only", async () => {
   await cli(["topic", "describe", "orders"]);
 });
 
-const ODD_NAMES = {
-  markup: HOSTILE,
-  dots: "..",
-  flag: "--help",
-  property: "__proto__",
-  long: `${"w".repeat(200)}名前🙂`,
-};
-
 /** Gives `name` to whatever can have it. */
 async function useName(name, topic) {
   await cli(["topic", "create", "--partitions=1", "--", topic]);
@@ -171,31 +176,35 @@ async function useName(name, topic) {
   ]);
 }
 
-for (const [kind, name] of Object.entries(ODD_NAMES)) {
-  test.long(`odd-names/${kind}`, async () => {
-    const topic = /^[\w-]+$/.test(name) ? name : kind === "long" ? "w".repeat(249) : `odd.${kind}`;
-    await useName(name, topic);
-    const page = await openWatched({ width: 400 });
-    const lists = { topics: topic, groups: name, transactions: name, schemas: name };
-    for (const [area, title] of Object.entries(lists)) {
-      await load(page, `/${area}?q=${encodeURIComponent(title)}`);
+async function oddName(kind, name) {
+  const topic = /^[\w-]+$/.test(name) ? name : kind === "long" ? "w".repeat(249) : `odd.${kind}`;
+  await useName(name, topic);
+  const page = await openWatched({ width: 400 });
+  const lists = { topics: topic, groups: name, transactions: name, schemas: name };
+  for (const [area, title] of Object.entries(lists)) {
+    await load(page, `/${area}?q=${encodeURIComponent(title)}`);
+    await audit(page);
+    await page.locator("tbody").getByRole("link", { name: title, exact: true }).first().click();
+    await walk(page, [[area, page.url()]], async (view) => {
+      assert.equal(await page.locator("h1").textContent(), title);
+      await expectData(page, view);
+      await screenshot(page, `odd-names/${kind}-${view}`);
       await audit(page);
-      await page.locator("tbody").getByRole("link", { name: title, exact: true }).first().click();
-      await walk(page, [[area, page.url()]], async (view) => {
-        assert.equal(await page.locator("h1").textContent(), title);
-        await expectData(page, view);
-        await screenshot(page, `odd-names/${kind}-${view}`);
-        await audit(page);
-      });
-    }
-    const others = [`/records?topic=${topic}`, "/security?tab=users", "/security?tab=acls"];
-    for (const path of [...others, "/security?tab=quotas"]) {
-      await load(page, path);
-      await see(page.locator("main"), name.slice(0, 30));
-      await audit(page);
-    }
-  });
+    });
+  }
+  const others = [`/records?topic=${topic}`, "/security?tab=users", "/security?tab=acls"];
+  for (const path of [...others, "/security?tab=quotas"]) {
+    await load(page, path);
+    await see(page.locator("main"), name.slice(0, 30));
+    await audit(page);
+  }
 }
+
+test.long("odd-names/markup", () => oddName("markup", HOSTILE));
+test.long("odd-names/dots", () => oddName("dots", ".."));
+test.long("odd-names/flag", () => oddName("flag", "--help"));
+test.long("odd-names/property", () => oddName("property", "__proto__"));
+test.long("odd-names/long", () => oddName("long", `${"w".repeat(200)}名前🙂`));
 
 test.long("node-killed", async () => {
   await openShop();
@@ -221,23 +230,21 @@ test.long("node-killed", async () => {
   await orphan.getByRole("button", { name: "Log in" }).waitFor();
 });
 
-if (options.screenshots) {
-  test.long("screenshots", async () => {
-    await openShop({ hasTraffic: true });
-    await archiveOrders();
-    // The charts need a history.
-    await sleep(1000 * options.trafficSeconds);
-    const page = await openWatched();
-    await walk(page, [...ALL_VIEWS, ...WORKER_VIEWS], async (name, text) => {
-      await expectData(page, name, text);
-      await page.mouse.move(0, 0);
-      for (const look of LOOKS) {
-        await dress(page, look);
-        // The sidebar is only as high as the window.
-        const height = await page.evaluate("document.documentElement.scrollHeight");
-        await page.setViewportSize({ width: look.width, height });
-        await screenshot(page, `${name}-${look.look}`);
-      }
-    });
+test.long("screenshots", async () => {
+  await openShop({ hasTraffic: true });
+  await archiveOrders();
+  // The charts need a history.
+  await sleep(1000 * options.trafficSeconds);
+  const page = await openWatched();
+  await walk(page, [...ALL_VIEWS, ...WORKER_VIEWS], async (name, text) => {
+    await expectData(page, name, text);
+    await page.mouse.move(0, 0);
+    for (const look of LOOKS) {
+      await dress(page, look);
+      // The sidebar is only as high as the window.
+      const height = await page.evaluate("document.documentElement.scrollHeight");
+      await page.setViewportSize({ width: look.width, height });
+      await screenshot(page, `${name}-${look.look}`);
+    }
   });
-}
+});
