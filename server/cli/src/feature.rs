@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use clap::{Args, Subcommand};
-use corelog_core::settings::controller::CORELOG_VERSION;
 use corelog_wire::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
 use serde::Serialize;
 
@@ -115,9 +114,8 @@ fn list(target: &Target) -> Result<Features, Failure> {
     Ok(Features::new(levels, &nodes))
 }
 
-/// Omits the mark of Corelog's nodes, which has no level to change.
 fn supported(node: &Connection) -> Supported {
-    let all = node.features().iter().filter(|one| &*one.name != CORELOG_VERSION);
+    let all = node.features().iter();
     all.map(|one| (one.name.to_string(), (one.min_version, one.max_version))).collect()
 }
 

@@ -12,13 +12,12 @@ use corelog_config::controller::ControllerConfig;
 use corelog_config::shell;
 use corelog_core::id::{self, Timestamp};
 use corelog_core::metadata::command::Command;
-use corelog_core::metadata::image::{Address, Features};
+use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
-use corelog_core::metadata::tiering::TieringCommand;
+use corelog_core::quorum::admin::{needed_level, raises_level};
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::{ControllerStatus, Request, Response};
 use corelog_core::settings::controller::ControllerSettings;
-use corelog_core::tiered;
 use corelog_drive::{Formatted, Settings, Stop};
 use corelog_kafka::ImageCredentials;
 use corelog_kafka::controller::{Committed, ControllerService, Pending, Quorum};
@@ -329,36 +328,23 @@ struct LocalQuorum {
     survey: VoterSurvey,
 }
 
-/// The survey waits for a voter that is down, so routine commands go without it.
-fn needs_features(command: &Command) -> bool {
-    match command {
-        Command::UpdateFeatures(..) | Command::Tiering(TieringCommand::BeginRestore { .. }) => true,
-        Command::Tiering(TieringCommand::SetConfigs(configs)) => {
-            configs.iter().any(|(name, _)| name == tiered::OWNER)
-        }
-        _ => false,
-    }
-}
-
 impl Quorum for LocalQuorum {
     fn call(&self, connection: ConnectionId, request: Request) -> Pending {
+        let is_update = |command: &Command| matches!(command, Command::UpdateFeatures(..));
         let command = match request {
-            Request::Admin(command) if needs_features(&command) => command,
+            Request::Admin(command) if is_update(&command) || needed_level(&command) > 0 => command,
             other => return self.handle.call(connection, other),
         };
-        let (handle, reports) = (self.handle.clone(), self.reported_features());
-        Box::pin(async move {
-            handle.call(connection, Request::AdminWithFeatures(command, reports.await)).await
-        })
-    }
-
-    fn reported_features(&self) -> Boxed<Vec<(BrokerId, Features)>> {
         let (handle, survey) = (self.handle.clone(), self.survey.clone());
         Box::pin(async move {
-            match status(handle.clone()).await {
-                Some(status) => survey.run(&status, &handle.controllers().await).await,
-                None => Vec::new(),
-            }
+            // The survey waits for a voter that is down, so routine commands go without it.
+            let reports = match status(handle.clone()).await {
+                Some(status) if is_update(&command) || raises_level(&status.image, &command) => {
+                    survey.run(&status, &handle.controllers().await).await
+                }
+                _ => Vec::new(),
+            };
+            handle.call(connection, Request::AdminWithFeatures(command, reports)).await
         })
     }
 

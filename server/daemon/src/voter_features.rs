@@ -1,5 +1,4 @@
-//! Asks the other controllers for their supported features, before a level is changed, a mirror is
-//! created or a remote store is first used.
+//! Asks the other controllers for their supported features, before a level is changed.
 
 use std::sync::{Arc, mpsc};
 use std::thread;

@@ -127,7 +127,7 @@ impl Limit {
             Refusal::PartitionsPerRequest(_)
             | Refusal::RecordsPerCommand(_)
             | Refusal::BytesPerCommand(_) => Some((Limit::MetadataChange, refusal.to_string())),
-            Refusal::ProducerIdsExhausted(_) => None,
+            Refusal::Level(..) | Refusal::ProducerIdsExhausted(_) => None,
         }
     }
 

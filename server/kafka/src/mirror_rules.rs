@@ -5,20 +5,19 @@ use std::sync::Arc;
 
 use corelog_config::mirror::{self, MAX_MIRRORS, Mirror, State};
 use corelog_core::metadata::command::{Alteration, Configured};
-use corelog_core::metadata::image::Features;
 use corelog_core::metadata::name::is_internal;
-use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::{Image, Topic};
 use corelog_core::mirror::{
     ADOPTED, GROUP, NAME, SEALED, SEALED_ENDS, is_reserved_group, mirror_of,
 };
-use corelog_core::settings::cluster::knows_mirrors;
+use corelog_core::quorum::admin::check_brokers;
+use corelog_core::settings::cluster::{UNFINALIZED_LEVEL, supports};
 use corelog_core::tiered::is_restoring;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::create_topics::CreatableTopic;
 
 use crate::limits::{Limit, LogLimit};
-use crate::translate::{ApiError, invalid_request};
+use crate::translate::{self, ApiError, invalid_request};
 
 type Configs = BTreeMap<String, String>;
 
@@ -29,9 +28,6 @@ pub(crate) trait Sender: LogLimit {
 
     /// Checks Alter and AlterConfigs on the cluster.
     fn check_mirror_rights(&self) -> Result<(), ApiError>;
-
-    /// Whether the cluster has controllers, as a single node does not.
-    fn has_controllers(&self) -> bool;
 }
 
 fn violation(why: String) -> ApiError {
@@ -120,8 +116,14 @@ pub(crate) fn check_forwarded(
     if changed.any(|name| mirror::split_key(name).is_some()) {
         sender.check_mirror_rights()?;
     }
-    let has_new = mirror::names(to).count() > mirror::names(from).count();
-    if has_new { check_releases(sender, image) } else { Ok(()) }
+    if mirror::names(to).count() <= mirror::names(from).count() {
+        return Ok(());
+    }
+    if !image.controllers().any(|controller| supports(&controller.features, UNFINALIZED_LEVEL)) {
+        let why = "The controllers have no mirroring; upgrade them, or migrate them to Corelog.";
+        return Err(violation(why.to_owned()));
+    }
+    check_brokers(image).map_err(|refusal| translate::command(&refusal))
 }
 
 fn check_mirrors(
@@ -140,12 +142,9 @@ fn check_mirrors(
             )));
         }
     }
-    if !after.is_subset(&before) {
-        if after.len() > MAX_MIRRORS {
-            let why = format!("A cluster has at most {MAX_MIRRORS} mirrors; delete one.");
-            return Err(sender.refuse(Limit::ConfiguredResources, ErrorCode::PolicyViolation, why));
-        }
-        check_releases(sender, image)?;
+    if !after.is_subset(&before) && after.len() > MAX_MIRRORS {
+        let why = format!("A cluster has at most {MAX_MIRRORS} mirrors; delete one.");
+        return Err(sender.refuse(Limit::ConfiguredResources, ErrorCode::PolicyViolation, why));
     }
     mirror::check_change(from, to).map_err(|why| invalid_request(format!("{why}.")))
 }
@@ -186,64 +185,7 @@ fn check_new_copy(
         let why = format!("The mirror {name} is sealed or deleted, and gets no new topics.");
         return Err(violation(why));
     }
-    check_releases(sender, image)
-}
-
-/// Whether the change creates a mirror.
-pub(crate) fn adds_mirror(Alteration { of, from, to }: &Alteration) -> bool {
-    matches!(of, Configured::Broker(None))
-        && mirror::names(to).any(|name| mirror::names(from).all(|other| other != name))
-}
-
-/// Checks the other controllers before a mirror is created: as the leader, an older one could seal
-/// no topic. A controller registers only when it leads, so only a silent voter is judged by its
-/// registration, as a broker if it is one.
-pub(crate) fn check_standbys(
-    image: &Image,
-    voters: impl Iterator<Item = BrokerId>,
-    reports: &[(BrokerId, Features)],
-) -> Result<(), ApiError> {
-    let older = reports.iter().filter(|(_, features)| !knows_mirrors(features));
-    let older = BTreeSet::from_iter(older.map(|(id, _)| id.0));
-    let is_unknown = |id: &BrokerId| {
-        let broker = image.broker(*id).map(|broker| &broker.features);
-        let registered = broker.or(image.controller(*id).map(|it| &it.features));
-        reports.iter().all(|(other, _)| other != id)
-            && !registered.is_some_and(|features| knows_mirrors(features))
-    };
-    let unknown = BTreeSet::from_iter(voters.filter(is_unknown).map(|id| id.0));
-    let (ids, fault, remedy) = match (older.is_empty(), unknown.is_empty()) {
-        (true, true) => return Ok(()),
-        (false, _) => (older, "run without mirroring", "Restart them with this release of Corelog"),
-        (true, false) => (
-            unknown,
-            "do not respond, and may lack mirroring",
-            "Start them with this release of Corelog, or remove them from the voters",
-        ),
-    };
-    let ids = Vec::from_iter(ids.iter().map(i32::to_string)).join(", ");
-    Err(violation(format!("These controllers {fault}: {ids}. {remedy}.")))
-}
-
-/// A standby's registration may be outdated, so [`check_standbys`] asks the standbys. An active
-/// controller of an earlier release refuses `mirror.name` by itself.
-fn check_releases(sender: &impl Sender, image: &Image) -> Result<(), ApiError> {
-    if !sender.has_controllers() {
-        return Ok(());
-    }
-    if !image.controllers().any(|controller| knows_mirrors(&controller.features)) {
-        let why = "The controllers have no mirroring; upgrade them, or migrate them to Corelog.";
-        return Err(violation(why.to_owned()));
-    }
-    let older = image.brokers().filter(|broker| !knows_mirrors(&broker.features));
-    match &Vec::from_iter(older.take(20).map(|broker| broker.id.0.to_string()))[..] {
-        [] => Ok(()),
-        ids => Err(violation(format!(
-            "These brokers have registered without mirroring: {}. Restart them with this release \
-             of Corelog, or unregister those that are gone.",
-            ids.join(", ")
-        ))),
-    }
+    Ok(())
 }
 
 /// Only the copier adds partitions to a mirrored topic, and to no other.
@@ -300,49 +242,4 @@ pub(crate) fn remove_selected(
         }
     }
     example
-}
-
-#[cfg(test)]
-mod tests {
-    use corelog_core::settings::cluster::{CORELOG_VERSION, MIRROR_LEVEL};
-
-    use super::*;
-
-    #[test]
-    fn a_new_mirror_needs_this_release_of_every_standby() {
-        let (new, old) = (Some(MIRROR_LEVEL), Some(MIRROR_LEVEL - 1));
-        // The voters are 2 and 3. Node 4 waits to become one.
-        for (levels, expected) in [
-            (vec![(2, new), (3, new)], None),
-            (vec![(2, new), (3, None)], Some("run without mirroring: 3.")),
-            (vec![(3, old), (2, None)], Some("run without mirroring: 2, 3.")),
-            (vec![(2, new), (3, new), (4, None)], Some("run without mirroring: 4.")),
-            (vec![(2, new)], Some("may lack mirroring: 3.")),
-        ] {
-            let reports = Vec::from_iter(levels.iter().map(|&(id, level)| {
-                let feature = level.map(|level| (Arc::from(CORELOG_VERSION), 0..=level));
-                (BrokerId(id), Vec::from_iter(feature))
-            }));
-            let voters = [2, 3].into_iter().map(BrokerId);
-            let found = format!("{:?}", check_standbys(&Image::default(), voters, &reports));
-            assert!(found.contains(expected.unwrap_or("Ok(())")), "{levels:?}: {found}");
-        }
-    }
-
-    #[test]
-    fn only_a_new_mirror_has_the_standbys_asked() {
-        let configs = |names: &[&str]| {
-            let keys = names.iter().map(|name| mirror::key(name, "bootstrap.servers"));
-            Arc::new(Configs::from_iter(keys.map(|key| (key, "source:9092".to_owned()))))
-        };
-        for (from, to, expected) in [
-            (&[][..], &["a"][..], true),
-            (&["a"], &["b"], true),
-            (&["a"], &["a"], false),
-            (&["a", "b"], &["a"], false),
-        ] {
-            let (of, from, to) = (Configured::Broker(None), configs(from), configs(to));
-            assert_eq!(adds_mirror(&Alteration { of, from, to }), expected);
-        }
-    }
 }

@@ -20,8 +20,4 @@ impl Sender for Call {
     fn check_mirror_rights(&self) -> Result<(), ApiError> {
         self.access().check_mirror_rights()
     }
-
-    fn has_controllers(&self) -> bool {
-        self.broker.is_clustered()
-    }
 }

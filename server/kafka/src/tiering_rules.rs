@@ -4,9 +4,7 @@ use corelog_config::broker::Config;
 use corelog_config::topic::Tiering;
 use corelog_core::metadata::Image;
 use corelog_core::metadata::name::is_internal;
-use corelog_core::settings::cluster::{
-    CONTROLLERS_LACK_TIERING, check_tiering, has_corelog_controllers,
-};
+use corelog_core::settings::cluster::{CONTROLLERS_LACK_TIERING, has_corelog_controllers};
 use corelog_core::tiered::{self, DELETE_ON_DISABLE, ENABLE};
 use corelog_wire::error_code::ErrorCode;
 
@@ -53,7 +51,7 @@ fn check_enabling(config: &Config, image: &Image, topic: &str) -> Result<(), Str
     } else if is_internal(topic) {
         return Err("an internal topic cannot be tiered".to_owned());
     }
-    if is_controller { check_tiering(image) } else { Ok(()) }
+    Ok(())
 }
 
 /// A broker's check of the configs that a request sets. Apache's controllers may accept tiering,

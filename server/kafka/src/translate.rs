@@ -340,7 +340,8 @@ pub(crate) fn command(refusal: &Refusal) -> ApiError {
     let code = match refusal {
         Refusal::PartitionsPerRequest(_)
         | Refusal::RecordsPerCommand(_)
-        | Refusal::BytesPerCommand(_) => ErrorCode::PolicyViolation,
+        | Refusal::BytesPerCommand(_)
+        | Refusal::Level(..) => ErrorCode::PolicyViolation,
         Refusal::ProducerIdsExhausted(_) => ErrorCode::UnknownServerError,
     };
     ApiError::new(code, refusal.to_string())

@@ -25,9 +25,9 @@ def run(mirror: Mirror) -> None:
     Writer(mirror.source).write(LEDGER, "first")
     upgrading.restart(stage, old, upgrading.built(EARLIER))
     expect_refusal(mirror, old, "an older Corelog")
-    expect_refusal(mirror, current, f"without mirroring: {old.id}")
+    expect_refusal(mirror, current, f"broker {old.id} supports levels")
     old.stop()
-    expect_refusal(mirror, current, f"without mirroring: {old.id}")
+    expect_refusal(mirror, current, f"broker {old.id} supports levels")
     upgrading.restart(stage, old, stage.cluster.binary)
     assert not ask(stage, "mirror status")["mirrors"], "a refused mirror is stored"
     mirror.create()
@@ -39,8 +39,7 @@ def run(mirror: Mirror) -> None:
         stage.expect_errors(node, "regist")
     old.binary = upgrading.built(EARLIER)
     old.launch()
-    until(lambda: require(any("release has no mirroring" in node.output()
-                              for node in stage.cluster.nodes), "no controller refuses the node"))
+    until(lambda: require("corelog.version" in old.output(), "the node names no level"))
     assert not old.is_ready(), f"{old} serves a mirrored topic"
     old.process.kill()
     old.await_exit()
@@ -58,7 +57,7 @@ def run_with_standby(mirror: Mirror) -> None:
     old = next(node for node in stage.cluster.controllers if node is not leader)
     broker = stage.cluster.brokers[0]
     upgrading.restart(stage, old, upgrading.built(EARLIER))
-    expect_refusal(mirror, broker, f"controllers run without mirroring: {old.id}")
+    expect_refusal(mirror, broker, f"controller {old.id} supports levels")
     upgrading.restart(stage, old, stage.cluster.binary)
     mirror.create()
     mirror.await_copy([LEDGER])

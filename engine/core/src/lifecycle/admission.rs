@@ -6,12 +6,14 @@ use crate::metadata::Image;
 use crate::metadata::image::Address;
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::metadata::registration::cluster_features;
+use crate::settings::cluster::{CORELOG_LEVELS, CORELOG_VERSION};
 
 /// The finalized features at levels that the broker does not support. Only the controller's error
 /// code reaches a broker that it refuses, so the names come from the metadata.
 pub(super) fn unsupported_features(image: &Image, controller: &Address) -> Option<ClusterFailure> {
     let unsupported = image.features().iter().filter_map(|(name, level)| {
-        let known = cluster_features().find(|(known, _)| known == name);
+        let mut all = cluster_features().chain([(CORELOG_VERSION, CORELOG_LEVELS)]);
+        let known = all.find(|(known, _)| known == name);
         let supported = known.map_or(0..=0, |(_, levels)| levels);
         let (name, level) = (name.clone(), *level);
         (!supported.contains(&level)).then_some(UnsupportedFeature { name, level, supported })

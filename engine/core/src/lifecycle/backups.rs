@@ -1,9 +1,9 @@
-//! Brokers of earlier releases in a cluster with backups. The controller admits those brokers,
-//! since the metadata do not say whether backups are still on.
+//! Java brokers and those before 0.3.0 in a cluster with backups. The controller admits them while
+//! `corelog.version` is 0, as it is after an upgrade from 0.3.0 or after a downgrade.
 
 use crate::finding::Finding;
 use crate::metadata::Image;
-use crate::settings::cluster::knows_tiering;
+use crate::settings::cluster::{UNFINALIZED_LEVEL, supports};
 use crate::tiered;
 
 /// Brokers that the finding names.
@@ -12,7 +12,8 @@ const NAMED: usize = 20;
 /// Until the store has an owner, the catalog reports such brokers.
 pub(super) fn finding(has_backups: bool, image: &Image) -> Option<Finding> {
     tiered::owner(image).filter(|_| has_backups)?;
-    let older = image.brokers().filter(|one| !one.is_fenced && !knows_tiering(&one.features));
+    let older =
+        image.brokers().filter(|one| !one.is_fenced && !supports(&one.features, UNFINALIZED_LEVEL));
     let mut ids = Vec::from_iter(older.map(|one| one.id.0.to_string()));
     if ids.len() > NAMED {
         let more = format!("and {} more", ids.len() - NAMED);

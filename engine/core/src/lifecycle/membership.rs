@@ -25,7 +25,7 @@ use crate::metadata::registration::{
 };
 use crate::metadata::replica_defaults::DEFAULT_MIN_ISR;
 use crate::settings::cluster::{
-    CORELOG_VERSION, ClusterSettings, Pace, TIERING_LEVEL, has_corelog_controllers,
+    CORELOG_LEVELS, CORELOG_VERSION, ClusterSettings, Pace, has_corelog_controllers,
 };
 use session::Session;
 
@@ -342,7 +342,7 @@ impl Membership {
         let Some(controller) = self.free_link(view, step) else { return };
         // It asks for a short session. Apache's controllers would warn of it.
         let short =
-            has_corelog_controllers(view.image).then_some((CORELOG_VERSION, 0..=TIERING_LEVEL));
+            has_corelog_controllers(view.image).then_some((CORELOG_VERSION, CORELOG_LEVELS));
         let open =
             (short.is_some() && !self.settings.has_authorizer).then_some((NO_AUTHORIZER, 0..=1));
         let min_isr = (short.is_some() && !self.is_min_isr_set).then_some((DEFAULT_MIN_ISR, 0..=1));

@@ -10,7 +10,7 @@ use crate::metadata::record::{BrokerId, DirectoryId, Value};
 use crate::quorum::admin;
 use crate::quorum::request::BrokerRegistration;
 use crate::quorum::voters::Voter;
-use crate::settings::cluster::TIERING_LEVEL;
+use crate::settings::cluster::CORELOG_LEVELS;
 use crate::settings::controller::CORELOG_VERSION;
 
 /// A change of a broker's registration.
@@ -75,7 +75,7 @@ pub(super) fn unregister_broker(broker: &RegisteredBroker) -> Record {
 
 /// The features that a controller registers with.
 pub(super) fn controller_features() -> impl Iterator<Item = (&'static str, RangeInclusive<i16>)> {
-    admin::controller_features().chain([(CORELOG_VERSION, 0..=TIERING_LEVEL)])
+    admin::controller_features().chain([(CORELOG_VERSION, CORELOG_LEVELS)])
 }
 
 pub(super) fn register_controller(own: &Voter, protocols: &[i16], incarnation: [u8; 16]) -> Record {

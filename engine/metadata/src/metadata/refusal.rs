@@ -23,6 +23,8 @@ pub enum Refusal {
     RecordsPerCommand(usize),
     /// `POLICY_VIOLATION`: the command's records have more bytes than this.
     BytesPerCommand(usize),
+    /// `POLICY_VIOLATION`: the command needs this level of `corelog.version`, which a node lacks.
+    Level(i16, FeatureFault),
     /// `UNKNOWN_SERVER_ERROR`: fewer producer ids are left than a block has.
     ProducerIdsExhausted(ProducerId),
 }
@@ -241,12 +243,20 @@ pub enum FeatureFault {
     Higher(i16),
     /// The log has records that the level does not know.
     LosesMetadata,
+    /// The cluster needs its present level, for this reason.
+    InUse(String),
 }
 
 impl fmt::Display for FeatureRefusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "no feature was updated, since {} cannot be {}: ", self.name, self.level)?;
-        match &self.fault {
+        let FeatureRefusal { name, level, fault } = self;
+        write!(f, "no feature was updated, since {name} cannot be {level}: {fault}")
+    }
+}
+
+impl fmt::Display for FeatureFault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
             FeatureFault::Unknown => write!(f, "it is unknown; name one that the broker describes"),
             FeatureFault::Unsupported(levels) => {
                 write!(f, "choose a supported level, {} to {}", levels.start(), levels.end())
@@ -265,6 +275,7 @@ impl fmt::Display for FeatureRefusal {
             FeatureFault::Lower(now) => write!(f, "it is {now} now; ask for a downgrade"),
             FeatureFault::Higher(now) => write!(f, "it is {now} now; ask for an upgrade"),
             FeatureFault::LosesMetadata => write!(f, "metadata could be lost; leave it as it is"),
+            FeatureFault::InUse(why) => write!(f, "{why}, which needs the present level"),
         }
     }
 }
@@ -285,6 +296,9 @@ impl fmt::Display for Refusal {
                 f,
                 "this request needs more than {max} bytes of metadata; split it into several"
             ),
+            Refusal::Level(level, fault) => {
+                write!(f, "this change needs level {level} of corelog.version, but {fault}")
+            }
             Refusal::ProducerIdsExhausted(next) => write!(
                 f,
                 "producer ids are used up: the next would be {}; idempotent and transactional \

@@ -7,18 +7,21 @@ use crate::metadata::Image;
 use crate::metadata::image::{Address, RegisteredBroker};
 use crate::metadata::record::BrokerId;
 
-/// The feature that Corelog's controllers register with, and the brokers under them. It is never
-/// finalized.
+/// The feature that Corelog's controllers register with, and the brokers under them.
 pub const CORELOG_VERSION: &str = "corelog.version";
+
+/// The levels of [`CORELOG_VERSION`] that this release supports.
+pub const CORELOG_LEVELS: RangeInclusive<i16> = 0..=COPIES_LEVEL;
 
 /// The level of [`CORELOG_VERSION`] from which a broker reports its log ends.
 pub const LOG_ENDS_LEVEL: i16 = 2;
 
-/// The level of [`CORELOG_VERSION`] from which a node protects mirrored topics.
-pub const MIRROR_LEVEL: i16 = 3;
+/// The highest level of release 0.3.0, which has mirrors, tiered storage and backups. No level up
+/// to this one is ever finalized, since the brokers of that release would then refuse to start.
+pub const UNFINALIZED_LEVEL: i16 = 4;
 
-/// The level of [`CORELOG_VERSION`] from which a node has tiered storage and backups.
-pub const TIERING_LEVEL: i16 = 4;
+/// The level that the first mirror, tiered topic, backup or restore finalizes.
+pub const COPIES_LEVEL: i16 = 5;
 
 /// The longest time between two heartbeats of a broker that registers with [`CORELOG_VERSION`].
 pub const SHORT_HEARTBEAT_MS: u64 = 500;
@@ -53,46 +56,20 @@ pub fn has_corelog_controllers(image: &Image) -> bool {
 /// Whether a broker reports the log ends of partitions without a leader.
 #[must_use]
 pub fn reports_log_ends(broker: &RegisteredBroker) -> bool {
-    let mut features = broker.features.iter();
-    features.any(|(name, levels)| **name == *CORELOG_VERSION && levels.contains(&LOG_ENDS_LEVEL))
+    supports(&broker.features, LOG_ENDS_LEVEL)
 }
 
-/// Whether a node that registers with these features protects mirrored topics.
+/// Whether a node that registers with these features supports a level of [`CORELOG_VERSION`].
 #[must_use]
-pub fn knows_mirrors(features: &[(impl AsRef<str>, RangeInclusive<i16>)]) -> bool {
-    has_level(features, MIRROR_LEVEL)
-}
-
-/// Whether a node that registers with these features has tiered storage and backups.
-#[must_use]
-pub fn knows_tiering(features: &[(impl AsRef<str>, RangeInclusive<i16>)]) -> bool {
-    has_level(features, TIERING_LEVEL)
-}
-
-/// Checks that the registered nodes of a cluster have tiered storage. A controller registers only
-/// when it leads, so the registration of a standby may be outdated.
-///
-/// # Errors
-///
-/// The nodes that lack it, with the remedy.
-pub fn check_tiering(image: &Image) -> Result<(), String> {
-    if !image.controllers().any(|controller| knows_tiering(&controller.features)) {
-        return Err(CONTROLLERS_LACK_TIERING.to_owned());
-    }
-    let older = image.brokers().filter(|broker| !knows_tiering(&broker.features));
-    match &Vec::from_iter(older.take(20).map(|broker| broker.id.0.to_string()))[..] {
-        [] => Ok(()),
-        ids => Err(format!(
-            "these brokers have registered without Corelog's tiered storage: {}; restart them \
-             with this release, or unregister those that are gone",
-            ids.join(", ")
-        )),
-    }
-}
-
-fn has_level(features: &[(impl AsRef<str>, RangeInclusive<i16>)], level: i16) -> bool {
+pub fn supports(features: &[(impl AsRef<str>, RangeInclusive<i16>)], level: i16) -> bool {
     let mut own = features.iter().filter(|(name, _)| name.as_ref() == CORELOG_VERSION);
     own.any(|(_, levels)| levels.contains(&level))
+}
+
+/// The level of [`CORELOG_VERSION`] that a broker must support to register.
+#[must_use]
+pub fn finalized_level(image: &Image) -> i16 {
+    image.features().get(CORELOG_VERSION).copied().unwrap_or(0)
 }
 
 /// How a broker finds its controllers and its peers, and how long it waits for them.

@@ -11,6 +11,7 @@ use corelog_core::metadata::image::{Address, KRAFT_VERSION};
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::admin::controller_features;
 use corelog_core::quorum::migration::{Election, OFFSET_LEAP};
+use corelog_core::settings::controller::CORELOG_VERSION;
 use corelog_core::tiered;
 
 use super::target::{PROTOCOLS, Target};
@@ -113,7 +114,9 @@ impl Facts<'_> {
 
     /// Kafka 4.4 supports all levels that Corelog's controllers do, so both directions are alike.
     fn features(&self) -> Vec<Refusal> {
-        let unsupported = self.image().features().iter().filter_map(|(name, level)| {
+        // The migration drops Corelog's own level.
+        let kept = self.image().features().iter().filter(|(name, _)| *name != CORELOG_VERSION);
+        let unsupported = kept.filter_map(|(name, level)| {
             let known = controller_features().find(|(known, _)| known == name);
             let (min, max) = known.map_or((0, 0), |(_, levels)| levels.into_inner());
             let (verb, wanted) = if *level < min { ("upgrade", min) } else { ("downgrade", max) };

@@ -9,6 +9,7 @@ use corelog_core::metadata::image::{
     TRANSACTION_VERSIONS,
 };
 use corelog_core::metadata::registration::cluster_features;
+use corelog_core::settings::cluster::{CORELOG_LEVELS, CORELOG_VERSION, finalized_level};
 use corelog_drive::{Answer, Close, Response};
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
@@ -121,8 +122,11 @@ fn answer(broker: &Broker) -> ApiVersionsResponse {
     });
     let mut api_keys: Vec<_> = keys.collect();
     api_keys.sort_by_key(|row| row.api_key);
+    let own = (finalized_level(&image) > 0).then_some((CORELOG_VERSION, CORELOG_LEVELS));
     let supported_features = match broker.is_clustered() {
-        true => cluster_features().map(|(name, levels)| supported(name, &levels)).collect(),
+        true => {
+            cluster_features().chain(own).map(|(name, levels)| supported(name, &levels)).collect()
+        }
         false => vec![
             supported(GROUP_VERSION, &GROUP_VERSIONS),
             supported(METADATA_VERSION, &METADATA_VERSIONS),

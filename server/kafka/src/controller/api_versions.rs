@@ -2,7 +2,7 @@
 
 use corelog_core::metadata::image::KRAFT_VERSION;
 use corelog_core::quorum::admin::controller_features;
-use corelog_core::settings::cluster::{CORELOG_VERSION, TIERING_LEVEL};
+use corelog_core::settings::cluster::{CORELOG_LEVELS, CORELOG_VERSION, finalized_level};
 use corelog_wire::api::{ApiKey, Message, Served};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};
@@ -25,9 +25,12 @@ impl ControllerHandler for ApiVersionsRequest {
             return Err(ErrorCode::InvalidRequest.into());
         }
         let served = |api: &ApiKey| Some(row(*api, api.served_by_controller()?));
-        // Tools would try to finalize this feature, so a voter asks for it by its client id.
-        let release =
-            (*call.client_id == *CORELOG_VERSION).then_some((CORELOG_VERSION, 0..=TIERING_LEVEL));
+        // A controller that is stopping has no status; its next response redirects the sender.
+        let status = call.status().await.ok();
+        // Tools see this feature once it has a level. A voter asks for it by its client id.
+        let is_shown = *call.client_id == *CORELOG_VERSION
+            || status.as_ref().is_some_and(|status| finalized_level(&status.image) > 0);
+        let release = is_shown.then_some((CORELOG_VERSION, CORELOG_LEVELS));
         let features = controller_features()
             .chain(release)
             .filter(|(_, levels)| *levels.start() > 0 || call.version >= LEVEL_ZERO_FROM);
@@ -40,8 +43,7 @@ impl ControllerHandler for ApiVersionsRequest {
         if let Some(cluster_id) = call.quorum.cluster_id() {
             identify(self, (&cluster_id, call.config.node_id), &mut response);
         }
-        // A controller that is stopping has no status; its next response redirects the sender.
-        if let Ok(status) = call.status().await {
+        if let Some(status) = status {
             let levels = status.image.features().iter();
             response.finalized_features.extend(levels.map(|(name, level)| finalized(name, *level)));
             response.finalized_features_epoch = status.image.version().cast_signed() - 1;

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use corelog_config::broker::Config;
 use corelog_core::id::{Instant, Timestamp};
 use corelog_core::metadata::Image;
-use corelog_core::metadata::image::{Address, Features};
+use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::mirror::CLIENT_ID;
 use corelog_core::quorum::io::ConnectionId;
@@ -31,9 +31,6 @@ use crate::translate::{self, ApiError};
 /// A response that the controller will give.
 pub type Pending = Pin<Box<dyn Future<Output = Result<Response, Refused>> + Send>>;
 
-/// The features that the other controllers will report.
-pub type Reports = Pin<Box<dyn Future<Output = Vec<(BrokerId, Features)>> + Send>>;
-
 /// The controller of this process.
 pub trait Quorum: Send + Sync {
     /// Sends it a request.
@@ -51,11 +48,6 @@ pub trait Quorum: Send + Sync {
     /// The nodes with which it was to form a quorum, if it has started without one.
     fn initial_voters(&self) -> &[(BrokerId, Address)] {
         &[]
-    }
-
-    /// Asks the other controllers for their features. Those that do not respond are left out.
-    fn reported_features(&self) -> Reports {
-        Box::pin(std::future::ready(Vec::new()))
     }
 
     /// The metadata with the ACLs.
@@ -120,10 +112,6 @@ impl Sender for ControllerCall {
 
     fn check_mirror_rights(&self) -> Result<(), ApiError> {
         self.access().check_mirror_rights()
-    }
-
-    fn has_controllers(&self) -> bool {
-        true
     }
 }
 

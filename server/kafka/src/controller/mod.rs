@@ -35,7 +35,7 @@ use futures_lite::future;
 
 pub use access::Committed;
 use call::{ControllerCall, HangUp};
-pub use call::{Pending, Quorum, Reports};
+pub use call::{Pending, Quorum};
 use dispatch::{Exchange, Failure, dispatch, encode};
 use refusal_log::RefusalLog;
 

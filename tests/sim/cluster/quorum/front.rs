@@ -22,7 +22,7 @@ use corelog_core::quorum::request::{
     BrokerRegistration, ControllerError, Election, Leader, Reassignments, Refused, Request,
     Response,
 };
-use corelog_core::settings::cluster::{CORELOG_VERSION, TIERING_LEVEL};
+use corelog_core::settings::cluster::{CORELOG_LEVELS, CORELOG_VERSION};
 
 use super::{Due, Output, Quorum};
 use crate::sim::cluster::Path;
@@ -81,11 +81,7 @@ impl Quorum {
                 open.partitions.extend(changes.iter().map(|change| change.partition));
                 Request::AlterPartition(from, epoch, changes)
             }
-            PeerRequest::Tiering(_, command) => {
-                let features = Features::from_iter([(CORELOG_VERSION.into(), 0..=TIERING_LEVEL)]);
-                let reports = self.nodes.iter().map(|node| (node.voter.id.node, features.clone()));
-                Request::AdminWithFeatures(Command::Tiering(command), reports.collect())
-            }
+            PeerRequest::Tiering(_, command) => Request::Admin(Command::Tiering(command)),
             PeerRequest::AllocateProducerIds(epoch) => Request::AllocateProducerIds(from, epoch),
             PeerRequest::AssignDirectories(epoch, all) => {
                 open.partitions.extend(all.iter().map(|(partition, _)| *partition));
@@ -133,6 +129,12 @@ impl Quorum {
     }
 
     fn request(&mut self, env: &mut Env, node: usize, on: (Open, ConnectionId), request: Request) {
+        let features = Features::from_iter([(CORELOG_VERSION.into(), CORELOG_LEVELS)]);
+        let reports = self.nodes.iter().map(|node| (node.voter.id.node, features.clone()));
+        let request = match request {
+            Request::Admin(command) => Request::AdminWithFeatures(command, reports.collect()),
+            other => other,
+        };
         self.serial += 1;
         let (call, (open, connection)) = (id::CallId(self.serial), on);
         self.process(node).open.insert(call, open);

@@ -14,6 +14,7 @@ use corelog_core::metadata::record::{
 };
 use corelog_core::quorum::admin::controller_features;
 use corelog_core::record::{BatchHeader, Records, split};
+use corelog_core::settings::cluster::CORELOG_VERSION;
 
 use crate::sim::cluster::controller::{Batch, Partition, Registration, Source, State};
 use crate::sim::cluster::plan::TopicPlan;
@@ -135,7 +136,8 @@ impl History {
             }
             Record::Config(config) => configure(state, config)?,
             Record::FeatureLevel { name, level } => {
-                let (name, _) = controller_features().find(|(known, _)| known == name)?;
+                let mut known = controller_features().map(|it| it.0).chain([CORELOG_VERSION]);
+                let name = known.find(|known| known == name)?;
                 state.features.retain(|(other, _)| *other != name);
                 state.features.extend((*level > 0).then_some((name, *level)));
             }

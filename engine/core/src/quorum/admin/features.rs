@@ -11,7 +11,9 @@ use crate::metadata::registration::cluster_features;
 use crate::metadata::{Image, Record, clear_elr, features};
 use crate::quorum::draft::Draft;
 use crate::quorum::partitions::ELR_VERSION;
+use crate::settings::cluster::{COPIES_LEVEL, CORELOG_LEVELS, CORELOG_VERSION};
 use crate::settings::controller::{KRAFT_LEVEL, MIN_ISR};
+use crate::{mirror, tiered};
 
 /// The other controllers, each with the features that it has reported for this decision; `None`
 /// for a silent voter. Registrations would not do: a controller registers only when it leads, and
@@ -49,9 +51,16 @@ pub(super) fn decide(
         _ => image.features().get(name).copied().unwrap_or(0),
     };
     let (levels, result) = features::decide_with(updates, current, |update, now| {
-        let supported = controller_features().find(|(name, _)| *name == update.name);
+        let mut all = controller_features().chain([(CORELOG_VERSION, CORELOG_LEVELS)]);
+        let supported = all.find(|(name, _)| *name == update.name);
         features::check(update, now, supported.map(|(_, levels)| levels))?;
-        if update.level == now { Ok(()) } else { check_nodes(image, voters, update) }
+        if update.level == now {
+            return Ok(());
+        } else if update.name == CORELOG_VERSION {
+            check_own_level(image, update.level)?;
+        }
+        let asked = voters.iter().filter(|(_, report)| report.is_some() || !update.is_downgrade);
+        check_nodes(image, &Vec::from_iter(asked.copied()), &update.name, update.level)
     });
     let enables_elr = levels.iter().any(
         |record| matches!(record, Record::FeatureLevel { name, level: 1.. } if name == ELR_VERSION),
@@ -61,16 +70,35 @@ pub(super) fn decide(
     (records, result)
 }
 
-fn check_nodes(
+/// What an older broker would harm: it would let clients write to a mirrored topic, and take the
+/// local start of a tiered log for the log start.
+pub(crate) fn in_use(image: &Image) -> Option<String> {
+    let mut topics = image.topics_by_id();
+    match topics.find(|topic| mirror::mirror_of(topic).is_some() || tiered::is_tiered(topic)) {
+        Some(topic) => Some(format!("the topic {} is mirrored or tiered", topic.name)),
+        None => tiered::is_restoring(image).then(|| "the cluster is being restored".to_owned()),
+    }
+}
+
+fn check_own_level(image: &Image, level: i16) -> Result<(), FeatureFault> {
+    match level {
+        0 => in_use(image).map_or(Ok(()), |why| Err(FeatureFault::InUse(why))),
+        COPIES_LEVEL.. => Ok(()),
+        _ => Err(FeatureFault::Unsupported(COPIES_LEVEL..=*CORELOG_LEVELS.end())),
+    }
+}
+
+pub(super) fn check_nodes(
     image: &Image,
     voters: &VoterFeatures<'_>,
-    update: &FeatureUpdate,
+    feature: &str,
+    level: i16,
 ) -> Result<(), FeatureFault> {
     // A node that does not name a feature supports it only at level 0.
     let other_levels = |features: &Features| {
-        let named = features.iter().find(|(name, _)| **name == *update.name);
+        let named = features.iter().find(|(name, _)| **name == *feature);
         let levels = named.map_or(0..=0, |(_, levels)| levels.clone());
-        (!levels.contains(&update.level)).then_some(levels)
+        (!levels.contains(&level)).then_some(levels)
     };
     for broker in image.brokers() {
         if let Some(levels) = other_levels(&broker.features) {
@@ -80,7 +108,7 @@ fn check_nodes(
     for &(id, features) in voters {
         if let Some(levels) = features.and_then(other_levels) {
             return Err(FeatureFault::Controller(id, levels));
-        } else if features.is_none() && !update.is_downgrade {
+        } else if features.is_none() {
             return Err(FeatureFault::SilentVoter(id));
         }
     }

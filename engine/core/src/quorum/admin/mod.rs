@@ -4,11 +4,13 @@
 //! - `placement`: the replicas of new partitions
 //! - `configs`: the configs that the controller itself reads
 //! - `features`: the levels that all nodes support
+//! - `levels`: the level that Corelog's own features need
 //! - `tiering`: the brokers' commands for tiered storage
 
 mod adoption;
 mod configs;
 mod features;
+mod levels;
 mod placement;
 mod tiering;
 
@@ -23,8 +25,9 @@ use crate::quorum::draft::Draft;
 
 pub(crate) use configs::adopt_min_isr;
 use features::VoterFeatures;
-pub(crate) use features::min_isr_record;
 pub use features::{controller_features, enable_elr};
+pub(crate) use features::{in_use, min_isr_record};
+pub use levels::{check_brokers, needed_level, raises_level};
 use placement::ClusterPlacer;
 
 /// Bytes of the largest batch that a Java broker reads from the metadata log.
@@ -52,13 +55,16 @@ pub fn decide(draft: &mut Draft<'_>, command: &Command) -> Result<Outcome, Refus
     decide_among(draft, command, &[])
 }
 
-/// The same with other voters, whose features matter to an update of features.
+/// The same with other voters, whose features matter when a level changes.
 pub(crate) fn decide_among(
     draft: &mut Draft<'_>,
     command: &Command,
     voters: &VoterFeatures<'_>,
 ) -> Result<Outcome, Refusal> {
-    let (records, outcome) = records(draft, command, voters)?;
+    let (mut records, outcome) = records(draft, command, voters)?;
+    if !records.is_empty() {
+        records.splice(..0, levels::raise(draft.image(), command, voters)?);
+    }
     check_size(&records)?;
     if command.mode() == Mode::Apply {
         draft.write_together(records);
@@ -114,7 +120,7 @@ fn records(
             (records, Outcome::Security(result))
         }
         Command::Tiering(command) => {
-            let (records, result) = tiering::decide(&mut placer(), image, command, voters);
+            let (records, result) = tiering::decide(&mut placer(), image, command);
             (records, Outcome::Tiering(result))
         }
         Command::AssignDirectories(_)

@@ -8,15 +8,14 @@ use crate::io::peer::PeerError;
 use crate::metadata::Image;
 use crate::metadata::image::{KRAFT_VERSION, METADATA_VERSION, RegisteredBroker};
 use crate::metadata::record::{BrokerId, DirectoryId, MAX_STRING};
-use crate::mirror::mirror_of;
+use crate::quorum::admin::in_use;
 use crate::quorum::draft::Draft;
 use crate::quorum::notice::{BrokerNotice, ControllerNotice};
 use crate::quorum::partitions::{self, Departure};
 use crate::quorum::records;
 use crate::quorum::request::{BrokerRegistration, ControllerError, Refused};
-use crate::settings::cluster::{knows_mirrors, knows_tiering};
+use crate::settings::cluster::{UNFINALIZED_LEVEL, supports};
 use crate::settings::controller::{CORELOG_VERSION, KRAFT_LEVEL};
-use crate::tiered;
 
 /// Registered brokers, fenced or not.
 const MAX_BROKERS: usize = if cfg!(test) { 5 } else { 10_000 };
@@ -87,8 +86,7 @@ pub(super) fn register(
     check_form(draft.image(), request)
         .map_err(|why| refused(PeerError::InvalidRegistration, why))?;
     check_features(draft.image(), request)?;
-    check_mirrors(draft.image(), request)?;
-    check_tiering(draft.image(), request)?;
+    check_copies(draft.image(), request)?;
     match how {
         Some(Return::Resumed) => {}
         Some(Return::Clean) => partitions::remove_broker(draft, request.id, Departure::Clean),
@@ -168,33 +166,15 @@ fn check_features(image: &Image, request: &BrokerRegistration) -> Result<(), Ref
     all.filter(|name| !is_named(name)).try_for_each(|name| check(name, 0, 0))
 }
 
-/// As a leader, a broker that knows no mirrors would let clients write to a copy.
-fn check_mirrors(image: &Image, request: &BrokerRegistration) -> Result<(), Refused> {
-    if !knows_mirrors(&request.features)
-        && let Some(topic) = image.topics_by_id().find(|topic| mirror_of(topic).is_some())
+/// Mirrored and tiered topics that 0.3.0 or a single node has created have finalized no level.
+fn check_copies(image: &Image, request: &BrokerRegistration) -> Result<(), Refused> {
+    if !supports(&request.features, UNFINALIZED_LEVEL)
+        && let Some(why) = in_use(image)
     {
-        let why = format!(
-            "the topic {} is mirrored, and the broker's release has no mirroring; upgrade the \
-             broker, or promote or delete the mirrored topics",
-            topic.name
-        );
+        let why = format!("{why}, which needs a broker of Corelog 0.3.0 or later");
         return Err(refused(PeerError::UnsupportedVersion, why));
     }
     Ok(())
-}
-
-/// A broker without tiered storage would take its local start for the log start.
-fn check_tiering(image: &Image, request: &BrokerRegistration) -> Result<(), Refused> {
-    if knows_tiering(&request.features) || tiered::owner(image).is_none() {
-        return Ok(());
-    }
-    let why = match image.topics_by_id().find(|topic| tiered::is_tiered(topic)) {
-        Some(topic) => format!("the topic {} is tiered", topic.name),
-        None if tiered::is_restoring(image) => "the cluster is being restored".to_owned(),
-        None => return Ok(()),
-    };
-    let why = format!("{why}, and the broker lacks Corelog's tiered storage; upgrade the broker");
-    Err(refused(PeerError::UnsupportedVersion, why))
 }
 
 /// Takes a broker out of all ISRs and ELRs, and forgets it. Its replicas stay assigned.

@@ -16,6 +16,7 @@ use crate::quorum::foundation::Foundation;
 use crate::quorum::partitions::ELR_VERSION;
 use crate::quorum::records;
 use crate::quorum::voters::{ANY_DIRECTORY, Voter, VoterId};
+use crate::settings::cluster::{CORELOG_VERSION, finalized_level};
 use crate::tiered;
 
 /// Offsets between the old log and the new one. A broker may hold uncommitted records beyond the
@@ -90,6 +91,10 @@ impl<'a> Election<'a> {
         // Kafka's snapshots omit a disabled feature, and a leader enables this one if it is absent.
         if !image.knows_feature(ELR_VERSION) {
             image.replay(&records::feature_level(ELR_VERSION, 0)).expect("level 0 is valid");
+        }
+        // Apache's controllers would stop at a level that they do not support.
+        if finalized_level(&image) > 0 {
+            image.replay(&records::feature_level(CORELOG_VERSION, 0)).expect("level 0 is valid");
         }
         // Under Apache's controllers no broker may use the remote store.
         for name in self.winner.image.tiering_configs().keys() {

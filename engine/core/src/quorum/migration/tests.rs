@@ -62,11 +62,12 @@ fn the_foundation_is_beyond_every_log_and_has_no_controller_and_no_open_transact
     let mut logs = [log(&voters[0], &voters, (3, 9)), log(&voters[1], &voters, (3, 8))];
     logs[1].epoch = LeaderEpoch(70);
     let features = logs[0].image.features().clone();
+    logs[0].image.replay(&records::feature_level(CORELOG_VERSION, 5)).unwrap();
     logs[0].image.replay(&Record::of_type("begin_transaction", Vec::new())).unwrap();
     logs[0].image.replay(&records::feature_level("group.version", 1)).unwrap();
     let foundation = Election::among(logs.iter()).foundation(NOW);
     let image = &foundation.metadata.image;
-    assert_eq!((image.version(), foundation.epoch.0), (11 + OFFSET_LEAP, 70 + EPOCH_LEAP));
+    assert_eq!((image.version(), foundation.epoch.0), (12 + OFFSET_LEAP, 70 + EPOCH_LEAP));
     assert_eq!((image.features(), image.controllers().count()), (&features, 0));
     assert!(image.knows_feature(ELR_VERSION) && !image.is_in_transaction());
     foundation.metadata.encode().unwrap();

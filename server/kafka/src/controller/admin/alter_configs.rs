@@ -26,7 +26,7 @@ use crate::config_changes::{self, Changes, GROUPS, ResourceChanges, response};
 use crate::config_resource::{BROKER, BROKER_LOGGER, CLIENT_METRICS};
 use crate::controller::admin::{decide, live_config, mode, yield_now};
 use crate::controller::call::{ControllerCall, ControllerHandler};
-use crate::mirror_rules::{adds_mirror, check_alteration, check_standbys};
+use crate::mirror_rules::check_alteration;
 use crate::translate::{ApiError, invalid_request};
 
 const CORDONED_DIRS: &str = "cordoned.log.dirs";
@@ -150,13 +150,7 @@ async fn attempt(
         }
         yield_now().await;
         let wanted = alteration(call, &config, &image, resource).await;
-        let mut checked = wanted.and_then(|wanted| check_alteration(call, &image, wanted));
-        if checked.as_ref().is_ok_and(adds_mirror) {
-            let (status, reports) = (call.status().await?, call.quorum.reported_features().await);
-            let voters = status.voters.iter().filter(|voter| voter.id != status.id);
-            checked = check_standbys(&image, voters.map(|it| it.id.node), &reports).and(checked);
-        }
-        match checked {
+        match wanted.and_then(|wanted| check_alteration(call, &image, wanted)) {
             Ok(alteration) => {
                 places.push(place);
                 alterations.push(alteration);

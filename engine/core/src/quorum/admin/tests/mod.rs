@@ -21,6 +21,7 @@ use crate::metadata::record::{
 use crate::metadata::{Controller, Image, Record, Refusal, first_state};
 use crate::quorum::admin::{controller_features, decide};
 use crate::quorum::draft::Draft;
+use crate::settings::cluster::{CORELOG_LEVELS, CORELOG_VERSION};
 use crate::settings::controller::{ControllerSettings, DRAINED_NODES};
 
 type Pairs<'a> = &'a [(&'a str, &'a str)];
@@ -55,7 +56,8 @@ impl Cluster {
         cluster.replay(Controller::bootstrap(&[("group.version", 1)]));
         let mut drained = Vec::new();
         for (id, (rack, state)) in (0..).zip(brokers) {
-            cluster.replay([broker_record(id, *rack, *state, &controller_features().collect())]);
+            let levels = controller_features().chain([(CORELOG_VERSION, CORELOG_LEVELS)]);
+            cluster.replay([broker_record(id, *rack, *state, &levels.collect())]);
             drained.extend((*state == State::Drained).then(|| id.to_string()));
         }
         if !drained.is_empty() {

@@ -5,11 +5,11 @@ mod comparisons;
 mod fitness;
 mod foundations;
 mod leading;
+mod levels;
 mod observers;
 mod power_loss;
 mod probes;
 mod replica_defaults;
-mod tiering;
 mod voters;
 
 use std::collections::{BTreeMap, VecDeque};

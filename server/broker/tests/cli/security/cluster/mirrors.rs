@@ -3,7 +3,7 @@
 use std::net::TcpListener;
 
 use corelog_core::metadata::registration::cluster_features;
-use corelog_core::settings::cluster::{CORELOG_VERSION, MIRROR_LEVEL};
+use corelog_core::settings::cluster::{COPIES_LEVEL, CORELOG_VERSION, UNFINALIZED_LEVEL};
 use corelog_wire::messages::broker_registration::Feature;
 use corelog_wire::uuid::Uuid;
 
@@ -56,19 +56,23 @@ fn mirrors_and_older_brokers_exclude_each_other() {
     let source = source.local_addr().expect("bound");
     let mirror = format!("set * mirror.dr.bootstrap.servers={source} mirror.dr.state=paused");
     let changes = [&*mirror, "create m mirror.name=dr", "set own mirror.name=dr"];
-    let older = [None, Some(MIRROR_LEVEL - 1)];
+    let older = [None, Some(UNFINALIZED_LEVEL)];
     assert_eq!(send(&mut admin, "create own"), DONE);
     for level in older {
         assert_eq!(register(level), DONE);
         assert_eq!(changes.map(|line| send(&mut admin, line)), [ErrorCode::PolicyViolation; 3]);
     }
-    assert_eq!(register(Some(MIRROR_LEVEL)), DONE);
+    assert_eq!(register(Some(COPIES_LEVEL)), DONE);
     assert_eq!(changes.map(|line| send(&mut admin, line)), [DONE; 3]);
     assert_eq!(older.map(register), [ErrorCode::UnsupportedVersion; 2]);
-    controller.logs("has no mirroring");
+    controller.logs("the cluster has corelog.version 5");
+    let downgrade = || nodes.ask(ADMIN, 2, "feature downgrade corelog.version=0", "");
+    let refusal = String::from_utf8(downgrade().stderr).expect("text");
+    assert!(refusal.contains("is mirrored or tiered"), "{refusal}");
     for line in ["set m mirror.name", "set own mirror.name"] {
         assert_eq!(send(&mut admin, line), ErrorCode::PolicyViolation);
         assert_eq!(send(&mut admin, &format!("{line} mirror.sealed=dr:failed-over")), DONE);
     }
+    eventually(downgrade);
     assert_eq!(older.map(register), [DONE; 2]);
 }
