@@ -31,6 +31,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "boot",
             "shard",
             "home",
+            "connection",
             "lifecycle",
             "channel",
             "observer",

@@ -4,6 +4,7 @@ mod answers;
 pub mod boot;
 mod channel;
 pub mod cleaner;
+pub mod connection;
 mod controller;
 mod coordinate;
 mod delivery;

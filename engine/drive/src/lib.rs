@@ -31,7 +31,6 @@ pub use connection::close::Close;
 pub use connection::context::{ConnectionContext, Listener, Liveness};
 pub use connection::local::{LocalAcceptor, LocalConnection};
 pub use connection::service::{Answer, Execution, Response, Service, Session};
-pub use connection::state::SILENCE_MS;
 pub use corelog_os::allocations::{heap_bytes, peak_heap_bytes};
 pub use corelog_os::cpu::CoreId;
 pub use corelog_os::heap::{keep_freed_memory, map_large_buffers};

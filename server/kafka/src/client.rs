@@ -4,6 +4,8 @@ use std::cell::{Cell, RefCell};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use corelog_core::connection::late_requests::LateRequests;
+use corelog_core::connection::pipelined_refusals::PipelinedRefusals;
 use corelog_core::id::{ShardId, TopicPartition};
 use corelog_core::metadata::image::Address;
 use corelog_core::placement::affinity::Affinity;
@@ -14,8 +16,6 @@ use corelog_security::protocol::SecurityProtocol;
 use crate::acting::Actor;
 use crate::fetch::follower_session::FollowerSession;
 use crate::grants::Grants;
-use crate::late_requests::{CoordinatorEpoch, LateMarkers};
-use crate::pipelined_refusals::PipelinedRefusals;
 use crate::quotas::throttle::Throttle;
 use crate::share_sessions::OwnedSessions;
 use corelog_config::broker::Config;
@@ -38,8 +38,7 @@ pub(crate) struct Client {
     pub(crate) host: Arc<str>,
     pub(crate) peer: SocketAddr,
     pub(crate) liveness: Liveness,
-    pub(crate) coordinator_epoch: CoordinatorEpoch,
-    pub(crate) late_markers: LateMarkers,
+    pub(crate) late_requests: RefCell<LateRequests>,
     pub(crate) refusals: RefCell<PipelinedRefusals>,
     /// Its quotas.
     pub(crate) throttle: Throttle,
@@ -72,7 +71,7 @@ pub(crate) struct FetchSessionKey {
 pub(crate) struct MovedClient {
     principal: Principal,
     pub(crate) actor: Option<Box<Actor>>,
-    coordinator_epoch: CoordinatorEpoch,
+    late_requests: LateRequests,
     refusals: PipelinedRefusals,
     id: Arc<str>,
     software: Arc<str>,
@@ -103,8 +102,7 @@ impl Client {
             host: format!("/{}", peer.ip()).into(),
             peer,
             liveness: context.liveness.clone(),
-            coordinator_epoch: CoordinatorEpoch::default(),
-            late_markers: LateMarkers::default(),
+            late_requests: RefCell::default(),
             refusals: RefCell::default(),
             grants: Grants::default(),
             meter,
@@ -160,7 +158,7 @@ impl Client {
         let Client {
             principal,
             actor,
-            coordinator_epoch,
+            late_requests,
             refusals,
             id,
             software,
@@ -178,27 +176,26 @@ impl Client {
             host: _,
             peer: _,
             liveness: _,
-            late_markers: _,
             meter: _,
             follower_session: _,
         } = self;
         let (id, software) = (id.take(), software.take());
-        let (refusals, coordinator_epoch) = (refusals.take(), coordinator_epoch.clone());
+        let (refusals, late_requests) = (refusals.take(), late_requests.take());
         let (principal, affinity) = (principal.borrow().clone(), affinity.take());
         let actor = actor.clone();
-        MovedClient { principal, actor, coordinator_epoch, refusals, id, software, affinity }
+        MovedClient { principal, actor, late_requests, refusals, id, software, affinity }
     }
 
     /// Continues with that state.
     pub(crate) fn with_moved(self, moved: MovedClient) -> Client {
-        let MovedClient { principal, actor, coordinator_epoch, refusals, id, software, affinity } =
+        let MovedClient { principal, actor, late_requests, refusals, id, software, affinity } =
             moved;
         let (id, software) = (id.into(), software.into());
         let (refusals, affinity) = (refusals.into(), affinity.into());
         Client {
             principal: principal.into(),
             actor,
-            coordinator_epoch,
+            late_requests: late_requests.into(),
             refusals,
             id,
             software,

@@ -89,6 +89,8 @@ pub enum Path {
     RemoteVerification,
     /// A request has arrived after its connection was given up.
     LateRequest,
+    /// A broker has refused or dropped a request that may be late.
+    TurnedAway,
     /// A controller has fenced a broker because of a probe.
     FencedByEvidence,
     /// A committed batch did not start at the log end offset.

@@ -3,12 +3,13 @@
 //! cluster must come to rest. `docs/design/simulator.md` lists the checks.
 //!
 //! - `plan`, `share`: the choices of a seed; `faults`, `rollback`, `salvage`: their execution
-//! - `broker`: a process and its machine; `front`, `sessions`, `errors`: its request handlers
+//! - `broker`: a process and its machine; `arrivals`, `front`, `sessions`, `errors`: its handlers
 //! - `controllers`: either `quorum`, which runs Corelog's, or `controller`, a model of Kafka's
 //! - `reclaims`: the operator's remedy for a leader that differs from the object store
 //! - `network`, with its half-broken `links`; `clients`
 //! - `audit`: the checks; `run`: the phases of a run; `counters`: the paths that it has reached
 
+mod arrivals;
 mod audit;
 mod broker;
 mod clients;

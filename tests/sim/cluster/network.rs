@@ -4,12 +4,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use corelog_core::connection::late_requests::Coordinator;
 use corelog_core::id::{EffectId, ShardId};
 use corelog_core::io::event::Event;
 use corelog_core::io::peer::{Channel, PeerFailure, PeerResponse};
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::BrokerId;
 
+use super::arrivals::Arrivals;
 use super::front::{Ask, Response};
 use super::links::HalfBroken;
 use super::{Action, Cluster, Path, Timer, ensure};
@@ -82,6 +84,7 @@ pub(super) struct Network {
     next_call: u64,
     calls: BTreeMap<CallId, Call>,
     connections: BTreeMap<Caller, Connection>,
+    pub(super) arrivals: Arrivals,
     /// Directed links that pass nothing.
     cuts: BTreeSet<(BrokerId, BrokerId)>,
     /// By the host that connects, and the host that accepts.
@@ -119,8 +122,18 @@ impl Weather {
 
 impl Network {
     pub(super) fn new(weather: Weather, rng: Rng) -> Network {
-        let (calls, connections, cuts, half_broken, held) = Default::default();
-        Network { weather, rng, next_call: 0, calls, connections, cuts, half_broken, held }
+        let (calls, connections, arrivals, cuts, half_broken, held) = Default::default();
+        Network {
+            weather,
+            rng,
+            next_call: 0,
+            calls,
+            connections,
+            arrivals,
+            cuts,
+            half_broken,
+            held,
+        }
     }
 
     pub(super) fn cut(&mut self, links: &[(BrokerId, BrokerId)]) {
@@ -194,6 +207,10 @@ impl Cluster {
             return None;
         };
         let connection = Connection { to, start, home: self.network.rng.bits() };
+        // Under Kafka's controllers, the other brokers pass for Java's.
+        let sender =
+            if self.plan.quorum.is_some() { Coordinator::Other } else { Coordinator::Java };
+        self.network.arrivals.open(connection.home, sender, self.env.now);
         self.close(caller);
         self.network.connections.insert(caller, connection);
         Some(connection)
@@ -233,6 +250,7 @@ impl Cluster {
                 self.controller.serve(&mut self.env, &packet, request, is_late);
                 self.after_controller()
             }
+            _ if self.turn_away(&packet) => Ok(()),
             _ => {
                 self.accept(*packet);
                 Ok(())
@@ -243,7 +261,10 @@ impl Cluster {
     pub(super) fn respond(&mut self, call: CallId, response: Response) {
         if self.network.rng.one_in(self.network.weather.resets) {
             self.reset(call);
-        } else if self.network.is_awaited(call) {
+        } else if let Some(awaited) = self.network.calls.get(&call) {
+            if let Some(connection) = self.network.connections.get(&awaited.caller) {
+                self.network.arrivals.on_response(connection.home, self.env.now);
+            }
             let delay = self.network.delay();
             self.after(delay, Action::Response(call, Box::new(response)));
         }

@@ -38,6 +38,7 @@ fn a_few_seeds_reach_the_rare_paths() {
         Path::RemoteMarker,
         Path::RemoteVerification,
         Path::LateRequest,
+        Path::TurnedAway,
         Path::FencedByEvidence,
         Path::VoidEntry,
         Path::SecondActivation,

@@ -6,9 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use corelog_core::id::TopicPartition;
-use corelog_core::io::request::AppendError;
-use corelog_core::record::Sequence;
+use crate::id::TopicPartition;
+use crate::io::request::AppendError;
+use crate::record::Sequence;
 
 /// Partitions that one connection remembers. A further one evicts another.
 const MAX_PARTITIONS: usize = 256;
@@ -17,9 +17,10 @@ const MAX_PARTITIONS: usize = 256;
 const MAX_PIPELINED: u8 = 4;
 
 /// The partitions whose latest batch on one connection was refused before its sequence was checked.
-#[derive(Default)]
-pub(crate) struct PipelinedRefusals(BTreeMap<TopicPartition, Refusal>);
+#[derive(Debug, Default)]
+pub struct PipelinedRefusals(BTreeMap<TopicPartition, Refusal>);
 
+#[derive(Debug)]
 struct Refusal {
     error: AppendError,
     sequence: Sequence,
@@ -29,7 +30,7 @@ struct Refusal {
 
 impl PipelinedRefusals {
     /// Takes the result of each batch with a sequence, in the order of the requests.
-    pub(crate) fn apply<T>(
+    pub fn apply<T>(
         &mut self,
         partition: TopicPartition,
         sequence: Sequence,
@@ -70,9 +71,8 @@ impl PipelinedRefusals {
 
 #[cfg(test)]
 mod tests {
-    use corelog_core::id::{PartitionIndex, TopicId};
-
     use super::*;
+    use crate::id::{PartitionIndex, TopicId};
 
     fn partition(index: u32) -> TopicPartition {
         TopicPartition { topic: TopicId::default(), index: PartitionIndex(index) }

@@ -5,6 +5,8 @@ use std::net::SocketAddr;
 use std::rc::Weak;
 use std::sync::Arc;
 
+use corelog_core::connection::late_requests::Silence;
+
 use crate::connection::framing::Framing;
 use crate::connection::state::ConnectionState;
 
@@ -36,17 +38,11 @@ pub struct ConnectionContext {
 pub struct Liveness(pub(crate) Weak<ConnectionState>);
 
 impl Liveness {
-    /// Whether the client has hung up after a second or more without a response. It may then have
-    /// retried its requests on another connection. Costs a system call on such a silent connection.
+    /// The time since the last response. Costs a system call on a connection that has been silent.
     #[must_use]
-    pub fn is_abandoned(&self) -> bool {
-        self.0.upgrade().is_none_or(|state| state.is_abandoned())
-    }
-
-    /// Milliseconds since the last response; `u64::MAX` once the connection is closed.
-    #[must_use]
-    pub fn silent_ms(&self) -> u64 {
-        self.0.upgrade().map_or(u64::MAX, |state| state.silent_ms())
+    pub fn silence(&self) -> Silence {
+        let closed = Silence { ms: u64::MAX, is_abandoned: true };
+        self.0.upgrade().map_or(closed, |state| state.silence())
     }
 
     /// Lets the serial request in progress run to its end even if the client hangs up. The

@@ -5,6 +5,7 @@ use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
 use std::task::{Poll, Waker};
 
+use corelog_core::connection::late_requests::{Silence, is_abandoned};
 use corelog_core::id::Instant;
 
 use crate::clock::Clock;
@@ -18,9 +19,6 @@ const STALLED_WHEN_SHORT_MS: u64 = 1_000;
 
 /// Milliseconds that the requests of a peer that has hung up still have.
 const HUNG_UP_MS: u64 = 1_000;
-
-/// Milliseconds without a response after which a peer may have timed out.
-pub const SILENCE_MS: u64 = 1_000;
 
 /// What a connection's receiving half does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -264,17 +262,17 @@ impl ConnectionState {
         self.was_abandoned.get()
     }
 
-    /// Milliseconds since the peer was last sent something.
-    pub(crate) fn silent_ms(&self) -> u64 {
-        self.silent_ms_at(self.clock.instant())
+    /// The time since the peer was last sent something.
+    pub(crate) fn silence(&self) -> Silence {
+        Silence { ms: self.silent_ms(self.clock.instant()), is_abandoned: self.is_abandoned() }
     }
 
-    fn silent_ms_at(&self, now: Instant) -> u64 {
+    fn silent_ms(&self, now: Instant) -> u64 {
         now.ms_since(self.sent_flow.moved_at.get())
     }
 
     fn note_abandonment(&self, now: Instant) {
-        if self.silent_ms_at(now) >= SILENCE_MS && self.transport.has_hung_up() {
+        if is_abandoned(self.silent_ms(now), || self.transport.has_hung_up()) {
             self.was_abandoned.set(true);
         }
     }

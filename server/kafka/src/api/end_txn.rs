@@ -1,5 +1,6 @@
 //! EndTxn: commits or aborts a transaction. It is answered once that is durable.
 
+use corelog_core::connection::late_requests::Verdict;
 use corelog_core::id::{ProducerEpoch, ProducerId};
 use corelog_core::record::TransactionEnd;
 use corelog_core::transaction::request::{EndRequest, Reply, Request, TransactionError};
@@ -29,21 +30,7 @@ impl Handler for EndTxnRequest {
             return call.respond(EndTxnResponse { error_code, ..Default::default() }).await;
         }
         let version = call.header.version;
-        // Without a new epoch for each transaction, a request that the network has delayed beyond
-        // its retry would end a later transaction.
-        if version < RAISES_FROM && call.client.liveness.is_abandoned() {
-            return Err(Close::because("the client hung up before its EndTxn arrived"));
-        }
-        let has_moved = || {
-            let (image, epoch) = (call.broker.image(), &call.client.coordinator_epoch);
-            let now = call.broker.shard.instant();
-            epoch.refuses(transactions::topic(&image), &self.transactional_id, now)
-        };
-        if version < RAISES_FROM && has_moved() {
-            let error_code = ErrorCode::NotCoordinator;
-            return call.respond(EndTxnResponse { error_code, ..Default::default() }).await;
-        }
-        let question = Request::End(EndRequest {
+        let end = EndRequest {
             id: transactions::id(&self.transactional_id),
             producer: ProducerId(self.producer_id),
             epoch: ProducerEpoch(self.producer_epoch),
@@ -52,7 +39,20 @@ impl Handler for EndTxnRequest {
                 false => TransactionEnd::Aborted,
             },
             raises_epoch: version >= RAISES_FROM,
-        });
+        };
+        let (client, broker) = (&call.client, &call.broker);
+        let (silence, now) = (client.liveness.silence(), broker.shard.instant());
+        let verdict = client.late_requests.borrow_mut().on_end(&broker.image(), &end, silence, now);
+        let question = match verdict {
+            Verdict::Serve => Request::End(end),
+            Verdict::Refuse => {
+                let error_code = ErrorCode::NotCoordinator;
+                return call.respond(EndTxnResponse { error_code, ..Default::default() }).await;
+            }
+            Verdict::Close => {
+                return Err(Close::because("the client hung up before its EndTxn arrived"));
+            }
+        };
         let ended = match transactions::ask(&call.broker, &self.transactional_id, question).await {
             Ok(Reply::Producer(ended)) => ended,
             Ok(_) => Err(TransactionError::Unknown),

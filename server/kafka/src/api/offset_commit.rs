@@ -1,6 +1,7 @@
 //! OffsetCommit: sends the offsets of partitions that exist to the group's coordinator.
 
 use corelog_core::acl::Operation;
+use corelog_core::connection::late_requests::Verdict;
 use corelog_core::group::name::Generation;
 use corelog_core::group::request::CommitRequest;
 use corelog_drive::{Answer, Close};
@@ -14,7 +15,7 @@ use crate::api::Handler;
 use crate::authorization::Denial;
 use crate::call::Call;
 use crate::offsets::{self, RequestedOffset};
-use crate::{groups, mirror_rules, translate};
+use crate::{mirror_rules, translate};
 
 /// From this version on there is an error code for a missing group.
 const NOT_FOUND_FROM: i16 = 9;
@@ -28,9 +29,9 @@ impl Handler for OffsetCommitRequest {
     });
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
-        let (epoch, now) = (&call.client.coordinator_epoch, call.broker.shard.instant());
-        let has_moved = epoch.refuses(groups::topic(&call.broker.image()), &self.group_id, now);
-        let response = commit(&call, self, has_moved).await;
+        let (requests, now) = (&call.client.late_requests, call.broker.shard.instant());
+        let verdict = requests.borrow_mut().on_commit(&call.broker.image(), &self.group_id, now);
+        let response = commit(&call, self, verdict != Verdict::Serve).await;
         call.respond(response).await
     }
 }

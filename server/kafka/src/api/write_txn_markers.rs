@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::mem;
 
+use corelog_core::connection::late_requests::{Coordinator, RAISES_FROM, Verdict};
 use corelog_core::id::{Instant, ProducerEpoch, ProducerId};
 use corelog_core::io::request::{Append, Reply, Request};
 use corelog_core::metadata::Image;
@@ -23,8 +24,6 @@ use crate::cost::Cost;
 use crate::peers::{MARKER_SENDER, SOFTWARE};
 use crate::{topics, translate};
 
-/// From this transaction version on an end has a later epoch than the records (KIP-890).
-const RAISES_FROM: i8 = 2;
 /// Markers of a request that wait for their replicas at the same time.
 const TOGETHER: usize = 200;
 
@@ -35,14 +34,16 @@ impl Handler for WriteTxnMarkersRequest {
     const COST: Cost<Self> = Cost { per_element: 1 << 10, ..Cost::DEFAULT };
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
-        // The sender has retried, and a second marker could end the producer's next transaction.
-        if call.client.liveness.is_abandoned() {
-            return Err(Close::because("the sender hung up before its WriteTxnMarkers arrived"));
-        }
-        if may_end_later_transaction(&self, &call)
-            && call.client.late_markers.refuses(call.client.liveness.silent_ms())
-        {
-            return call.respond(refuse(self, ErrorCode::NotLeaderOrFollower)).await;
+        match judge(&self, &call) {
+            Verdict::Serve => {}
+            Verdict::Refuse => {
+                return call.respond(refuse(self, ErrorCode::NotLeaderOrFollower)).await;
+            }
+            Verdict::Close => {
+                return Err(Close::because(
+                    "the sender hung up before its WriteTxnMarkers arrived",
+                ));
+            }
         }
         let broker = &call.broker;
         let timeout_ms = broker.config.cluster.as_ref().map(|cluster| cluster.request_timeout_ms);
@@ -82,13 +83,13 @@ fn is_from_coordinator(call: &Call) -> bool {
         && is_broker(&call.broker, &call.client)
 }
 
-/// Whether a late copy of the request could end a later transaction. A Java coordinator does not
-/// reset a connection that has timed out, so after a network partition the kernel delivers the
-/// request, ahead of the hang-up. Before Kafka 4.2 a marker does not tell its transaction version.
-fn may_end_later_transaction(request: &WriteTxnMarkersRequest, call: &Call) -> bool {
-    request.markers.iter().any(|marker| marker.transaction_version < RAISES_FROM)
-        && call.client.software().split(' ').next() != Some(SOFTWARE)
-        && is_from_coordinator(call)
+fn judge(request: &WriteTxnMarkersRequest, call: &Call) -> Verdict {
+    let client = &call.client;
+    let is_java =
+        client.software().split(' ').next() != Some(SOFTWARE) && is_from_coordinator(call);
+    let sender = if is_java { Coordinator::Java } else { Coordinator::Other };
+    let versions = request.markers.iter().map(|marker| marker.transaction_version);
+    client.late_requests.borrow_mut().on_markers(sender, versions, client.liveness.silence())
 }
 
 fn refuse(request: WriteTxnMarkersRequest, error_code: ErrorCode) -> WriteTxnMarkersResponse {
