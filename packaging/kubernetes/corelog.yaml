@@ -122,17 +122,16 @@ spec:
                   - |
                     exec 2>>/proc/1/fd/2 || true
                     TURN_SECONDS=5
-                    status() { corelog cluster status --output json || true; }
                     failures=0
                     is_needed() {
-                      local code=0 absent='"kind": "(voter_|broker_unreachable|under_)'
+                      local code=0
                       getent hosts "$DOMAIN" >/dev/null || return
-                      corelog cluster drain "$CORELOG_NODE_ID" --dry-run >/dev/null || code=$?
+                      corelog cluster drain "$CORELOG_NODE_ID" --dry-run --if-degraded >/dev/null || code=$?
                       failures=$((code == 1 ? failures + 1 : 0))
                       ((failures == 0 || failures > 2)) || return 0
-                      ((code == 10)) && [[ $(status) =~ $absent ]]
+                      ((code == 10))
                     }
-                    pods=$(status | grep -o -- "-[0-9]*\.$DOMAIN:" | sort -u | wc -l)
+                    pods=$(corelog cluster status --output json | grep -o -- "-[0-9]*\.$DOMAIN:" | sort -u | wc -l)
                     ((pods > 1)) || exit 0
                     round=$((TURN_SECONDS * (pods > CORELOG_NODE_ID ? pods : CORELOG_NODE_ID + 1)))
                     end=$(($(date +%s) + PEER_WAIT_SECONDS))

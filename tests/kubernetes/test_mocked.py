@@ -23,7 +23,8 @@ PROGRAMS = {
     "sleep": "echo $(($(cat now) + $1)) >now",
     "getent": "test ! -e uninstalled",
     "corelog": '''cd "$([ "$(cat now)" -lt "$(cat change)" ] && echo early || echo late)"
-                  case $2 in drain) exit "$(cat drain)" ;; status) cat status ;; esac''',
+                  echo "$*" >>../calls
+                  if [ "$2" = status ]; then cat status; else exit "$(cat code)"; fi''',
 }
 
 
@@ -47,17 +48,15 @@ def pod_of(spec):
     return spec["template"]["spec"]
 
 
-def status(kinds=(), racks=(None,) * 3):
-    """The parts of `corelog cluster status` that the scripts read."""
-    def address(node, port):
-        return f"logs-{node}.{DOMAIN}:{port}"
+def status(nodes=3):
+    """The part of `corelog cluster status` that the scripts read."""
+    return json.dumps({"nodes": [{"address": f"logs-{node}.{DOMAIN}:9092"}
+                                 for node in range(nodes)]})
 
-    voters = range(min(3, len(racks)))
-    return json.dumps({
-        "nodes": [{"id": node, "rack": rack, "address": address(node, 9092)}
-                  for node, rack in enumerate(racks)],
-        "quorum": {"voters": [{"id": node, "address": address(node, 9093)} for node in voters]},
-        "findings": [{"kind": kind} for kind in kinds]}, indent=2)
+
+def calls(home):
+    """The arguments of each run of `corelog`."""
+    return (home / "calls").read_text().splitlines()
 
 
 def install(home, programs):
@@ -86,7 +85,7 @@ def cluster(early, late=None, change=0):
         for directory in "early", "late", "proc/1/fd", "run/keystore", "etc/corelog/tls":
             (home / directory).mkdir(parents=True)
         for time_of, (code, text) in ("early", early), ("late", late or early):
-            (home / time_of / "drain").write_text(str(code))
+            (home / time_of / "code").write_text(str(code))
             (home / time_of / "status").write_text(text)
         (home / "now").write_text("1500")
         (home / "change").write_text(str(1500 + change))
@@ -103,17 +102,13 @@ def test_a_stopping_pod_waits_for_its_peers():
                        env=environment(home, container, CORELOG_NODE_ID=str(node)))
         return int((home / "now").read_text()) - 1500
 
-    safe, evicted = (0, status()), (10, status(["voter_silent", "broker_fenced"]))
+    safe, evicted = (0, status()), (10, status())
     for name, early, late, expected in (
             ("a healthy cluster", safe, None, 5),
             ("an evicted peer returns", evicted, safe, 110),
-            ("it catches up", (10, status(["under_replicated"])), safe, 110),
             ("it never returns", evicted, None, 590),
-            ("the cluster can spare both", (0, status(["under_replicated"])), None, 5),
-            ("an emptied broker has left", (10, status(["broker_fenced"])), None, 5),
-            ("a topic has one replica", (10, status()), None, 5),
-            ("a single node", (10, status(racks=[None])), None, 0),
-            ("the quorum is lost", (1, status(["no_majority", "voter_silent"])), None, 35),
+            ("a single node", (10, status(1)), None, 0),
+            ("the quorum is lost", (1, status()), None, 35),
             ("nothing responds", (1, ""), None, 0)):
         with cluster(early, late, change=100) as home:
             assert (found := stops_after(1, home)) == expected, f"{name}: {found}"
@@ -125,6 +120,7 @@ def test_a_stopping_pod_waits_for_its_peers():
     for node in range(3):
         with cluster(safe) as home:
             turns.append(stops_after(node, home))
+            assert calls(home)[-1] == f"cluster drain {node} --dry-run --if-degraded"
     assert turns == [15, 5, 10], turns
 
 
@@ -178,30 +174,44 @@ def before(home, values, stateful_set):
                         KUBERNETES_SERVICE_PORT="443"))
 
 
+def resize(nodes, controllers, rest):
+    return (f"cluster resize --nodes {nodes} --controllers {controllers} "
+            f"--address logs-{{id}}.{DOMAIN}:9093 {rest}")
+
+
 def test_an_upgrade_keeps_no_controller_from_its_volume():
-    for racks, most, remedy in ("abc", 0, ""), ("aba", 0, "maxControllers=2"), ("aba", 2, ""):
-        with cluster((0, status(racks=racks))) as home:
+    # A cluster that is down gives the code 1, and must still be upgraded.
+    for code, most, remedy in (0, 0, ""), (10, 0, "racks.maxControllers"), (0, 2, ""), (1, 0, ""):
+        with cluster((code, "")) as home:
             done = before(home, {"racks": {"enabled": True, "maxControllers": most}},
                           {"spec": {"replicas": 1}})
+            assert calls(home) == [resize(3, 3, f"check --controllers-per-rack {most or 1}")]
         assert done.returncode == bool(remedy) and remedy in done.stderr, done.stderr
 
 
-def test_no_size_pins_a_minimum_and_shrinking_needs_none():
+def test_no_size_pins_a_minimum():
     for nodes in 1, 2, 3:
         [container] = pod_of(rendered({"nodes": nodes, "controllers": 1})["logs"])["containers"]
         assert "CORELOG_MIN_INSYNC_REPLICAS" not in {one["name"] for one in container["env"]}
-    two = json.loads(status(racks=[None] * 2))
-    del two["quorum"]["voters"][1]
-    two["nodes"][1] |= {"drained": True, "replicas": 0}
-    for answer, refusal in (
-            ("echo there is no setting min.insync.replicas of the cluster; exit 1", ""),
-            ('''echo '{"value": "2"}' ''', "min.insync.replicas=1"),
-            ("echo no response; exit 1", "no response")):
-        with cluster((0, json.dumps(two, indent=2))) as home:
-            install(home, {"corelog": f'[ "$1" != config ] || {{ {answer}; exit; }}\n'
-                                      + PROGRAMS["corelog"]})
-            done = before(home, {"nodes": 1, "controllers": 1}, {"spec": {"replicas": 2}})
-        assert done.returncode == bool(refusal) and refusal in done.stderr, done.stderr
+
+
+def test_the_hooks_resize_the_cluster_and_fail_with_that_command():
+    values = {"nodes": 1, "controllers": 1, "scaling": {"throttle": "2MiB"}}
+    stateful_set = {"metadata": {"annotations": {"corelog/controllers": "1"}},
+                    "spec": {"replicas": 1}}
+    with cluster((1, "")) as home:
+        assert before(home, values, stateful_set).returncode == 0
+        assert not (home / "calls").exists(), "an upgrade of the same size needs no cluster"
+    for code in 0, 1:
+        with cluster((code, "")) as home:
+            done = before(home, values, stateful_set | {"spec": {"replicas": 2}})
+            assert calls(home) == [resize(1, 1, "--throttle 2MiB prepare")]
+        assert done.returncode == code, done.stderr
+    [container] = pod_of(rendered({})["logs-after"])["containers"]
+    with cluster((0, "")) as home:
+        subprocess.run(within(home, container["command"]), cwd=home, check=True,
+                       env=environment(home, container))
+        assert calls(home) == [resize(3, 3, "check"), resize(3, 3, "finish")]
 
 
 def project(home, pod, secret):

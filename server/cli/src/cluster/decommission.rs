@@ -33,17 +33,23 @@ const RESTART: &str = " and start it with process.roles=controller";
 #[derive(Debug, Args)]
 pub(crate) struct DecommissionArguments {
     #[command(flatten)]
-    moves: MoveArguments,
-    /// Do not wait for the emptied node to be stopped; the next run then unregisters it
-    #[arg(long)]
-    no_wait: bool,
-    /// Remove only the broker of a combined node, which then restarts with process.roles=controller
-    #[arg(long)]
-    keep_controller: bool,
+    steps: Steps,
     #[command(flatten)]
     _yes: Unasked,
     #[command(flatten)]
     common: NodeArguments,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Steps {
+    #[command(flatten)]
+    pub(super) moves: MoveArguments,
+    /// Do not wait for the emptied node to be stopped; the next run then unregisters it
+    #[arg(long)]
+    pub(super) no_wait: bool,
+    /// Remove only the broker of a combined node, which then restarts with process.roles=controller
+    #[arg(long)]
+    pub(super) keep_controller: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -58,7 +64,7 @@ enum State {
 }
 
 #[derive(Debug, Serialize)]
-struct Decommissioned {
+pub(super) struct Decommissioned {
     node: i32,
     state: State,
     was_voter: bool,
@@ -70,13 +76,13 @@ struct Decommissioned {
 pub(super) fn run(arguments: &DecommissionArguments) -> Result<(), Failure> {
     let NodeArguments { node, client } = &arguments.common;
     let mut cluster = connect(&client.bootstrap)?;
-    print(client.output, &decommission(&mut cluster, *node, arguments)?)
+    print(client.output, &decommission(&mut cluster, *node, &arguments.steps)?)
 }
 
-fn decommission(
+pub(super) fn decommission(
     cluster: &mut Cluster,
     node: i32,
-    arguments: &DecommissionArguments,
+    arguments: &Steps,
 ) -> Result<Decommissioned, Failure> {
     let (mut survey, goal) = (cluster.retrying(Survey::complete)?, Goal::Evacuate(node));
     let was_voter = survey.control.voters().contains_key(&node);
@@ -131,7 +137,7 @@ fn decommission(
 }
 
 /// Refuses before anything has changed.
-fn check_possible(survey: &Survey, node: i32, stays_voter: bool) -> Result<(), Failure> {
+pub(super) fn check_possible(survey: &Survey, node: i32, stays_voter: bool) -> Result<(), Failure> {
     if survey.brokers.keys().eq([&node]) {
         return Err(Failure::Declined(format!(
             "node {node} is the only broker; add another first"

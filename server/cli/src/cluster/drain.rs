@@ -17,6 +17,7 @@ use super::moves::plan::{Goal, elections};
 use super::nodes::{self, BULK};
 use super::quorum::{Quorum, majority};
 use super::reassignments::elect_preferred;
+use super::status::is_degraded;
 use super::survey::Survey;
 use super::{NodeArguments, ids, print_verdict, some_partitions};
 use crate::client::{Cluster, connect, open_within};
@@ -27,6 +28,15 @@ use crate::progress;
 /// The wait ends if no leadership has moved for so long.
 const PATIENCE: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(200);
+
+#[derive(Debug, Args)]
+pub(crate) struct StopArguments {
+    /// Exit with 10 only while another node is absent or behind, so that waiting can help
+    #[arg(long)]
+    if_degraded: bool,
+    #[command(flatten)]
+    drain: DrainArguments,
+}
 
 #[derive(Debug, Args)]
 pub(crate) struct DrainArguments {
@@ -67,8 +77,8 @@ struct Undrained {
     dry_run: bool,
 }
 
-pub(super) fn drain(arguments: &DrainArguments) -> Result<ExitCode, Failure> {
-    let DrainArguments { common: NodeArguments { node, client }, dry_run } = arguments;
+pub(super) fn drain(arguments: &StopArguments) -> Result<ExitCode, Failure> {
+    let DrainArguments { common: NodeArguments { node, client }, dry_run } = &arguments.drain;
     let mut cluster = connect(&client.bootstrap)?;
     let survey = cluster.retrying(Survey::complete)?;
     check(&survey, *node)?;
@@ -85,11 +95,12 @@ pub(super) fn drain(arguments: &DrainArguments) -> Result<ExitCode, Failure> {
     }
     let (mut least, mut deadline) = (usize::MAX, Instant::now());
     loop {
-        let drained = Drained::new(&cluster.retrying(confirmed_survey)?, *node);
-        let drained = Drained { dry_run: *dry_run, ..drained };
+        let survey = cluster.retrying(confirmed_survey)?;
+        let drained = Drained { dry_run: *dry_run, ..Drained::new(&survey, *node) };
         let pending = counted(drained.pending, "leadership");
         if drained.pending == 0 || *dry_run {
-            return print_verdict(client.output, &drained, drained.safe_to_stop);
+            let is_lasting = arguments.if_degraded && !is_degraded(&survey);
+            return print_verdict(client.output, &drained, drained.safe_to_stop || is_lasting);
         } else if drained.pending < least {
             (least, deadline) = (drained.pending, Instant::now() + PATIENCE);
         } else if Instant::now() > deadline {

@@ -14,6 +14,7 @@ pub(super) mod nodes;
 mod offline;
 pub(super) mod quorum;
 mod reassignments;
+mod resize;
 mod restore;
 mod status;
 pub(super) mod survey;
@@ -45,7 +46,7 @@ pub(super) enum ClusterCommand {
     /// Bring a lost cluster back from its object store, into this empty one.
     Restore(restore::RestoreArguments),
     /// Move all leaderships off a node; exit code 10 if stopping it is still unsafe.
-    Drain(drain::DrainArguments),
+    Drain(drain::StopArguments),
     /// Let a drained node lead again.
     Undrain(drain::DrainArguments),
     /// Elect the preferred leaders, or with --unclean any leader for partitions that have none.
@@ -54,6 +55,8 @@ pub(super) enum ClusterCommand {
     Balance(balance::BalanceArguments),
     /// Move all replicas off a node, and remove it from the cluster.
     Decommission(decommission::DecommissionArguments),
+    /// Bring the voters and brokers in line with a number of nodes, for an orchestrator's hooks.
+    Resize(resize::ResizeArguments),
     /// Make a running controller a voter, in place of its former identity if it has lost its disk.
     AddVoter(voters::AddArguments),
     /// Remove a voter from the quorum.
@@ -85,6 +88,7 @@ pub(super) fn run(command: ClusterCommand) -> Result<ExitCode, Failure> {
         ClusterCommand::Status(arguments) => return status::run(&arguments),
         ClusterCommand::Verify(arguments) => return verify::run(&arguments),
         ClusterCommand::Drain(arguments) => return drain::drain(&arguments),
+        ClusterCommand::Resize(arguments) => return resize::run(&arguments),
         ClusterCommand::Activity(arguments) => activity::run(&arguments),
         ClusterCommand::Undrain(arguments) => drain::undrain(&arguments),
         ClusterCommand::Restore(arguments) => restore::run(&arguments),

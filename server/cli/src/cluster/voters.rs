@@ -48,7 +48,7 @@ pub(crate) struct AddArguments {
     voter: VoterArguments,
 }
 
-fn endpoint(text: &str) -> Result<(String, u16), &'static str> {
+pub(super) fn endpoint(text: &str) -> Result<(String, u16), &'static str> {
     let parts = text.rsplit_once(':').and_then(|(host, port)| {
         let host = host.trim_start_matches('[').trim_end_matches(']');
         let port = port.parse().ok().filter(|port| *port != 0)?;
@@ -68,7 +68,7 @@ enum Change {
 }
 
 #[derive(Debug, Serialize)]
-struct Changed {
+pub(super) struct Changed {
     node: i32,
     change: Change,
     voters: Vec<i32>,
@@ -152,12 +152,18 @@ impl Route {
 }
 
 pub(super) fn run_add(arguments: &AddArguments) -> Result<(), Failure> {
-    let (NodeArguments { node, client }, (host, port)) =
-        (&arguments.voter.common, &arguments.address);
-    let mut addition = Addition { node: *node, host, port: *port, change: Change::AlreadyVoter };
-    let voters =
-        Route::of(&arguments.voter).attempt(|leader, quorum| addition.attempt(leader, quorum))?;
-    print(client.output, &Changed { node: *node, change: addition.change, voters })
+    let NodeArguments { node, client } = &arguments.voter.common;
+    print(client.output, &add(&mut Route::of(&arguments.voter), *node, &arguments.address)?)
+}
+
+pub(super) fn add(
+    route: &mut Route,
+    node: i32,
+    (host, port): &(String, u16),
+) -> Result<Changed, Failure> {
+    let mut addition = Addition { node, host, port: *port, change: Change::AlreadyVoter };
+    let voters = route.attempt(|leader, quorum| addition.attempt(leader, quorum))?;
+    Ok(Changed { node, change: addition.change, voters })
 }
 
 struct Addition<'a> {

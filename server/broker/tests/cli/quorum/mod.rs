@@ -19,6 +19,7 @@ mod repairs;
 mod replica_defaults;
 mod replica_memory;
 mod reserves;
+mod resizing;
 mod salvage;
 mod stale_disks;
 mod systemd;

@@ -4,6 +4,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Child, Stdio};
 
 use corelog_wire::error_code::ErrorCode;
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
 use super::links::until;
@@ -14,13 +15,13 @@ use crate::broker::{BrokerProcess, corelog, run};
 use crate::{printed, refused};
 
 /// At this rate no partition of [`fill`] is copied while a test runs.
-const CRAWL: &str = "--throttle 100";
+pub(super) const CRAWL: &str = "--throttle 100";
 
 /// A command that runs beside its test. Dropping it kills it.
-struct Background(Child);
+pub(super) struct Background(Child);
 
 impl Background {
-    fn start(broker: &BrokerProcess, line: &str) -> Background {
+    pub(super) fn start(broker: &BrokerProcess, line: &str) -> Background {
         let mut command = corelog();
         command.args(line.split(' ')).args(["--bootstrap", broker.address()]);
         command.stdout(Stdio::null()).stderr(Stdio::piped());
@@ -46,6 +47,12 @@ impl Background {
         assert!(read.contains(words), "{words:?} is not in: {read}");
     }
 
+    /// Sends SIGTERM, and waits for the command to end.
+    pub(super) fn terminate(mut self) {
+        kill_process(Pid::from_child(&self.0), Signal::TERM).expect("it runs");
+        self.read(None);
+    }
+
     #[track_caller]
     fn succeeds(mut self) {
         let read = self.read(None);
@@ -61,7 +68,7 @@ impl Drop for Background {
 }
 
 /// Creates topic `t`, with 100 kB in several batches in each partition. Returns its records.
-fn fill(broker: &BrokerProcess, partitions: u32, factor: u32) -> Vec<String> {
+pub(super) fn fill(broker: &BrokerProcess, partitions: u32, factor: u32) -> Vec<String> {
     let create = format!("topic create t --partitions {partitions} --replication-factor {factor}");
     printed(ask(broker, &create));
     for partition in (0..partitions).map(|partition| partition.to_string()) {
@@ -74,7 +81,7 @@ fn fill(broker: &BrokerProcess, partitions: u32, factor: u32) -> Vec<String> {
     records(broker)
 }
 
-fn records(broker: &BrokerProcess) -> Vec<String> {
+pub(super) fn records(broker: &BrokerProcess) -> Vec<String> {
     let all = eventually(|| ask(broker, "consume t"));
     let mut records: Vec<String> = all.lines().map(str::to_owned).collect();
     records.sort();

@@ -108,6 +108,12 @@ fn suggest_controller() {
     );
 }
 
+/// Whether a voter or a replica is absent or behind. A fenced broker without replicas has left.
+pub(super) fn is_degraded(survey: &Survey) -> bool {
+    let kinds = ["voter_", "broker_unreachable", "under_"];
+    findings(survey).iter().any(|one| kinds.iter().any(|kind| one.kind.starts_with(kind)))
+}
+
 /// Faults first, and causes before their effects.
 fn findings(survey: &Survey) -> Vec<Finding> {
     let mut findings = controllers::findings(survey);

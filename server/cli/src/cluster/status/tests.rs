@@ -3,8 +3,8 @@
 use corelog_wire::messages::shared::NodeFinding;
 use corelog_wire::uuid::Uuid;
 
-use super::findings;
 use super::page::Page;
+use super::{findings, is_degraded};
 use crate::cluster::configs::{Configs, MIN_ISR, TEMPORARY_THROTTLE, THROTTLED_RATES};
 use crate::cluster::nodes::View;
 use crate::cluster::quorum::{Replica, State};
@@ -272,4 +272,27 @@ fn hidden_configs_matter_only_while_a_replica_is_missing() {
     survey.topics[0].partitions[0].in_sync.truncate(1);
     let kinds = Vec::from_iter(findings(&survey).into_iter().map(|one| one.kind));
     assert_eq!(kinds, ["under_replicated", "configs_hidden"]);
+}
+
+#[test]
+fn only_an_absent_or_lagging_node_degrades_a_cluster() {
+    fn add_fenced(survey: &mut Survey) {
+        survey.add_broker(4, "broker");
+        let broker = survey.broker_mut(4);
+        (broker.is_fenced, broker.report) = (true, Err("down".to_owned()));
+    }
+    type Change = fn(&mut Survey);
+    let rows: [(&str, Change, bool); 6] = [
+        ("a healthy cluster", |_| {}, false),
+        ("a voter is silent", |survey| silence(survey, Err("down".to_owned())), true),
+        ("a broker has just stopped", |it| it.broker_mut(3).report = Err("down".to_owned()), true),
+        ("a replica catches up", |survey| survey.partition_mut().in_sync.truncate(2), true),
+        ("an emptied broker has left", add_fenced, false),
+        ("a topic has one replica", |survey| survey.add_topic("lone", &[&[1]]), false),
+    ];
+    for (name, change, expected) in rows {
+        let mut survey = Survey::healthy();
+        change(&mut survey);
+        assert_eq!(is_degraded(&survey), expected, "{name}");
+    }
 }
