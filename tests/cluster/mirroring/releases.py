@@ -4,7 +4,7 @@ from .. import upgrading
 from ..admin import partitions, require, until
 from ..client import LEDGER, SPREAD_REPLICAS
 from ..nodes import CorelogNode, Node
-from ..operating import ask
+from ..operating import ask, corelog
 from .applications import Writer
 from .mirror import Mirror
 
@@ -36,7 +36,7 @@ def run(mirror: Mirror) -> None:
     old.stop()
     stage.admin.active_controller()
     for node in stage.cluster.nodes:
-        stage.expect_errors(node, "regist")
+        stage.expect_errors(node, "regist", "corelog.version")
     old.binary = upgrading.built(EARLIER)
     old.launch()
     until(lambda: require("corelog.version" in old.output(), "the node names no level"))
@@ -44,6 +44,7 @@ def run(mirror: Mirror) -> None:
     old.process.kill()
     old.await_exit()
     assert mirror.promote() == [LEDGER]
+    corelog(stage, "feature downgrade corelog.version=0")
     upgrading.restart(stage, old, old.binary)
     mirror.compare([LEDGER])
 

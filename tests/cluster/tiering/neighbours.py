@@ -5,6 +5,7 @@ from ..admin import require, until
 from ..mirroring.mirror import Mirror
 from ..mirroring.sites import open_source
 from ..nodes import CorelogNode
+from ..operating import corelog
 from ..stage import Stage
 from .directory import write_transactions
 from .history import RECORDS, History
@@ -73,6 +74,9 @@ def earlier_release(stage: Stage) -> None:
     assert isinstance(old, CorelogNode)
     own = old.settings
     former = {name: it for name, it in own.items() if not name.startswith("remote.")}
+    # The cluster has raised the level when it took its store.
+    until(lambda: require("corelog.version" in corelog(stage, "feature list"), "no level is set"))
+    corelog(stage, "feature downgrade corelog.version=0")
     old.settings = former
     upgrading.restart(stage, old, upgrading.built(EARLIER))
     history.write()
@@ -88,10 +92,9 @@ def earlier_release(stage: Stage) -> None:
     new.settings = {name: it for name, it in new.settings.items() if name in former}
     new.binary = upgrading.built(EARLIER)
     for node in stage.cluster.nodes:
-        stage.expect_errors(node, "regist")
+        stage.expect_errors(node, "regist", "corelog.version")
     new.launch()
-    until(lambda: require(any("lacks Corelog's tiered storage" in node.output()
-                              for node in stage.cluster.nodes), "no controller refuses the node"))
+    until(lambda: require("corelog.version" in new.output(), "the node names no level"))
     assert not new.is_ready(), f"{new} has joined"
     new.close()
     stage.cluster.brokers.remove(new)
