@@ -10,13 +10,6 @@ from tests.clients.differential.variations import UNANSWERED, variations
 CASES = []
 # Kafka advertises these only with a plug-in, Corelog only with a subscription. Both answer them.
 UNADVERTISED = {"GetTelemetrySubscriptions": range(1), "PushTelemetry": range(1)}
-# For both brokers: no member expires, and each heartbeat gets its assignment at once.
-SHARE_AND_STREAMS = (
-    "share.coordinator.state.topic.num.partitions=1", "group.streams.initial.rebalance.delay.ms=0",
-    *(f"group.{kind}.{setting}" for kind in ("share", "streams") for setting in (
-        "assignment.interval.ms=0", "session.timeout.ms=600000", "max.session.timeout.ms=600000")))
-KAFKA_AT_ONCE = ("share.coordinator.append.linger.ms=0", "group.share.assignor.offload.enable=false",
-                 "group.streams.assignor.offload.enable=false")
 
 
 def cases(api):
@@ -35,6 +28,7 @@ class Interview(Connection):
         self.answers = {}  # by API, version and case
         self.ids = {}  # of topics, by name
         self.api, self.version = "", 0
+        self.versions = {}  # that are asked, by API
         self.names = collections.Counter()  # by API and version
 
     def served(self):

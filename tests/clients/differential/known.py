@@ -17,6 +17,20 @@ def entries(folder=HERE):
     return {entry: re.compile(re.escape(entry).replace(r"\*", "[^|]*")) for entry in found}
 
 
+def unlisted(found, listed):
+    """The differences that no entry stands for, and the entries that stand for none."""
+    return [
+        *(line for line in found if not any(it.fullmatch(line) for it in listed.values())),
+        *(f"{entry} (listed, but does not occur)" for entry, pattern in listed.items()
+          if not any(map(pattern.fullmatch, found)))]
+
+
+def expect_none(failures):
+    """Shows each in full, so that it can be copied into a list."""
+    failures = list(failures)
+    assert not failures, "\n".join([f"{len(failures)} failures:", *failures])
+
+
 def expanded(line):
     braces = re.fullmatch(r"(.*?)\{(.*?)\}(.*)", line)
     if not braces:

@@ -3,10 +3,11 @@
 import json
 import re
 import subprocess
+from pathlib import Path
 
 from tests.clients.differential import metadata_records
+from tests.clients.differential.brokers import reference
 
-SETTING = "metadata.log.max.record.bytes.between.snapshots=4096"
 # Lists that Kafka holds in maps, or sorts.
 UNORDERED = ("end_points", "features", "entity", "log_dirs")
 # Corelog's dump does not show these.
@@ -15,12 +16,11 @@ HIDDEN = ("stored_key", "server_key")
 NO_DIRECTORY = "A" * 22
 
 
-def failures(corelog, cache, data):
-    """`data` has the directories of both."""
-    java = ["java", "-Dfile.encoding=UTF-8",
-            "-cp", f"{cache}/reference-java:{cache}/reference-jars/*"]
-    theirs = data / "kafka/logs/__cluster_metadata-0"
-    ours = data / "corelog/topics/AAAAAAAAAAAAAAAAAAAAAQ/0"
+def failures(corelog, their_data, our_data, data):
+    """`data` is an empty directory."""
+    java = reference()
+    theirs = Path(their_data, "__cluster_metadata-0")
+    ours = Path(our_data, "topics/AAAAAAAAAAAAAAAAAAAAAQ/0")
     log, snapshot = sorted(ours.glob("*.log")), max(ours.glob("*.checkpoint"))
     their_log, their_snapshot = sorted(theirs.glob("*.log")), max(theirs.glob("*.checkpoint"))
     records, made = data / "records.json", data / "made.log"
@@ -32,7 +32,7 @@ def failures(corelog, cache, data):
     for path, image in zip(cases, images.splitlines(), strict=True):
         lines = output(corelog, "metadata", "dump", path, "-o", "json").splitlines()[1:]
         found, wanted = comparable(map(json.loads, lines)), comparable(json.loads(image))
-        name = f"metadata-files {path.relative_to(data)}:"
+        name = f"{path}:"
         yield from (f"{name} only Corelog reads {line}" for line in found - wanted)
         yield from (f"{name} only Kafka reads {line}" for line in wanted - found)
         if not any('"partition"' in line for line in wanted):
@@ -46,7 +46,7 @@ def dump_log_failures(java, files):
     records = sum(map(int, re.findall(r"^baseOffset.* count: (\d+)", text, re.M)))
     decoded = len(re.findall(r'payload: \{"type"|SnapshotHeader \{|SnapshotFooter \{', text))
     if decoded != records or "isvalid: false" in text or "REGISTER_BROKER_RECORD" not in text:
-        yield f"metadata-files kafka-dump-log decodes {decoded} of {records} records: {text[-500:]}"
+        yield f"kafka-dump-log decodes {decoded} of {records} records: {text[-500:]}"
 
 
 def listed(files):

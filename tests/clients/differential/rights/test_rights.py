@@ -1,69 +1,40 @@
-#!/usr/bin/env python3
 """Puts every API to Apache Kafka and Corelog under every right, and compares; see ../README.md."""
 
-import argparse
-import contextlib
-import os
 import pathlib
-import signal
-import subprocess
-import sys
-import tempfile
-from collections.abc import Iterator
 
-HERE = pathlib.Path(__file__).resolve().parent
-CACHE = HERE.parents[1] / ".cache"
+import pytest
 
-from tests.clients.differential import compare, known
-from tests.clients.differential.interview import KAFKA_AT_ONCE, SHARE_AND_STREAMS
+from tests.clients.differential import brokers, compare, known
 from tests.clients.differential.rights import controller, table
 from tests.clients.differential.rights.matrix import ADMIN, Matrix, User, outline
-from tests.clients.suite.broker import SMALL, Broker
-from tests.cluster.ports import free_port
+from tests.cluster import single
+from tests.cluster.nodes import NEWEST_KAFKA, random_id
 
+pytestmark = pytest.mark.xdist_group("differential-rights")
+
+HERE = pathlib.Path(__file__).resolve().parent
 USERS = " ".join(f'user_{user}="{user}"' for user in (ADMIN, *table.PRINCIPALS))
 MODULE = (
     "org.apache.kafka.common.security.plain.PlainLoginModule required "
     f'username="{ADMIN}" password="{ADMIN}" {USERS};'
 )
-SECURITY = (
-    "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
-    "sasl.enabled.mechanisms=PLAIN",
-    "sasl.mechanism.inter.broker.protocol=PLAIN",
-    f"listener.name.plaintext.plain.sasl.jaas.config={MODULE}",
-    "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-    f"super.users=User:{ADMIN};User:ANONYMOUS",
-    "delegation.token.secret.key=for-tests",
-)
-# These follow SECURITY, on a node with a controller listener.
-CONTROLLER = (
-    "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
-    "sasl.mechanism.controller.protocol=PLAIN",
-    f"listener.name.controller.plain.sasl.jaas.config={MODULE}",
-    "inter.broker.listener.name=PLAINTEXT",
-)
-BOTH = (
-    "offsets.topic.num.partitions=1",
-    "transaction.state.log.num.partitions=1",
-    "group.initial.rebalance.delay.ms=0",
-    "auto.create.topics.enable=true",
-    "group.consumer.assignment.interval.ms=0",
-    "group.consumer.session.timeout.ms=600000",
-    "group.consumer.max.session.timeout.ms=600000",
-    *SHARE_AND_STREAMS,
-)
-KAFKA = (
-    "controller.quorum.append.linger.ms=0",
-    "group.coordinator.append.linger.ms=0",
-    "group.consumer.assignor.offload.enable=false",
-    "broker.session.timeout.ms=600000",
-    "log.cleaner.dedupe.buffer.size=2097152",
-    "num.network.threads=1",
-    *KAFKA_AT_ONCE,
-)
-CORELOG = ("group.consumer.quick.heartbeat.interval.ms=5000",)
-CLUSTER_ID = "5L6g3nShT-eMCtK--X86sw"
-JAVA = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:MaxJavaStackTraceDepth=4"
+SECURITY = {
+    "listener.security.protocol.map": "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+    "sasl.enabled.mechanisms": "PLAIN",
+    "sasl.mechanism.inter.broker.protocol": "PLAIN",
+    "listener.name.plaintext.plain.sasl.jaas.config": MODULE,
+    "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "super.users": f"User:{ADMIN};User:ANONYMOUS",
+    "delegation.token.secret.key": "for-tests",
+    "auto.create.topics.enable": "true",
+}
+# For a node with a controller listener.
+CONTROLLER = SECURITY | {
+    "listener.security.protocol.map": "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT",
+    "sasl.mechanism.controller.protocol": "PLAIN",
+    "listener.name.controller.plain.sasl.jaas.config": MODULE,
+    "inter.broker.listener.name": "PLAINTEXT",
+}
 # A broker's handler does not ask for it: it is for the loggers of a controller.
 CONTROLLER_ONLY = {("IncrementalAlterConfigs", ("ClusterAction", "Cluster"))}
 # For tagged fields that Kafka lacks. Tests of verify, activity, mirrors and tiering cover them.
@@ -85,67 +56,52 @@ ALTERNATIVES = {
 }
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--corelog", metavar="BINARY", required=True, help="the broker to test")
-    parser.add_argument("--dir", metavar="DIR", help="where the brokers keep their data meanwhile")
-    chosen = parser.parse_args()
-    subprocess.run([HERE.parents[3] / "scripts/lib/client-tests.sh", CACHE, "java"], check=True)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("stopped"))  # stops the broker, too
-    os.environ["JDK_JAVA_OPTIONS"] = JAVA
-    log = CACHE / "rights.log"
-    log.write_text("")
-    with tempfile.TemporaryDirectory(dir=chosen.dir) as directory:
-        data = pathlib.Path(directory).resolve()
-        (data / "security.properties").write_text("\n".join(SECURITY))
-        broker = Broker.corelog(chosen.corelog, data / "corelog", log, *BOTH, *CORELOG)
-        broker.command += ["--config", data / "security.properties"]
-        with running(broker):
-            matrix = Matrix(broker.address, str(data / "corelog"))
-            served = matrix.admin.served()
-            corelog = matrix.run(served)
-        broker = only_voter(chosen.corelog, data / "voter", log)
-        with running(broker):
-            matrix = controller.ControllerMatrix(User(broker.address, str(broker.data), ADMIN))
-            by_controller = matrix.served()
-            decided = matrix.run(by_controller)
-        broker = Broker.reference(data / "kafka", log, *SECURITY, *CONTROLLER, *BOTH, *KAFKA)
-        with running(broker):
-            matrix = Matrix(broker.address, str(data / "kafka/logs"))
-            kafka = matrix.run(served)
-            kafka |= controller.ControllerMatrix(matrix.admin).run(by_controller)
-    unchecked = [*unused_rights(served, corelog), *controller.unprotected(by_controller, decided)]
-    return report(served | by_controller, kafka, corelog | decided, unchecked)
+@pytest.fixture(scope="module")
+def by_broker(binary, tmp_path_factory):
+    """The versions that Corelog serves, and its answers."""
+    single.install_kafka(NEWEST_KAFKA)
+    with brokers.corelog(binary, tmp_path_factory.mktemp("corelog"), SECURITY) as node:
+        matrix = Matrix((node.host, node.port), str(node.data))
+        served = matrix.admin.served()
+        return served, matrix.run(served)
 
 
-def only_voter(binary: str, data: pathlib.Path, log: pathlib.Path) -> Broker:
-    """A cluster of one node, since a single node has no controller listener."""
-    port, config = free_port(), data.with_suffix(".properties")
-    node = (
-        "process.roles=broker,controller",
-        "node.id=1",
-        f"log.dirs={data}",
-        f"listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{port + 1}",
-        f"controller.quorum.bootstrap.servers=127.0.0.1:{port + 1}",
-        "controller.listener.names=CONTROLLER",
-        "http.listener=off",
-    )
-    settings = dict(line.split("=", 1) for line in (*node, *SMALL, *SECURITY, *CONTROLLER))
-    config.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
-    formatting = ["format", "--config", config, "--cluster-id", CLUSTER_ID, "--standalone"]
-    subprocess.run([binary, *formatting], check=True, stdout=subprocess.DEVNULL)
-    return Broker("Corelog", [binary, "start", "--config", config], port, data, log)
+@pytest.fixture(scope="module")
+def by_controller(binary, tmp_path_factory):
+    """The same of a cluster of one node, since a single node has no controller listener."""
+    single.install_kafka(NEWEST_KAFKA)
+    node = single.corelog(binary, tmp_path_factory.mktemp("voter"), CONTROLLER)
+    node.controller_port = node.port + 1
+    node.settings |= {
+        "process.roles": "broker,controller",
+        "listeners": f"PLAINTEXT://{node.address},CONTROLLER://{node.controller_address}",
+        "controller.quorum.bootstrap.servers": node.controller_address,
+        "controller.listener.names": "CONTROLLER",
+        "http.listener": "off",
+    }
+    node.format(random_id(), "--standalone")
+    with node:
+        matrix = controller.ControllerMatrix(User((node.host, node.port), str(node.data), ADMIN))
+        served = matrix.served()
+        return served, matrix.run(served)
 
 
-@contextlib.contextmanager
-def running(broker: Broker) -> Iterator[None]:
-    try:
-        broker.start()
-        yield
-    finally:
-        if broker.process:
-            broker.process.kill()
-            broker.process.wait()
+def test_answers_differ_only_as_listed(by_broker, by_controller, tmp_path):
+    with brokers.kafka(tmp_path, CONTROLLER) as node:
+        matrix = Matrix((node.host, node.port), str(node.data))
+        kafka = matrix.run(by_broker[0])
+        kafka |= controller.ControllerMatrix(matrix.admin).run(by_controller[0])
+    corelog = by_broker[1] | by_controller[1]
+    print(f"{len(corelog)} answers, for {len(table.PRINCIPALS)} principals")
+    known.expect_none(known.unlisted(differences(kafka, corelog), known.entries(HERE)))
+
+
+def test_a_broker_asks_for_each_right_of_the_table(by_broker):
+    known.expect_none(unused_rights(*by_broker))
+
+
+def test_a_controller_denies_each_api_that_has_rights(by_controller):
+    known.expect_none(controller.unprotected(*by_controller))
 
 
 def differences(kafka, corelog):
@@ -179,25 +135,3 @@ def unused_rights(served, answers):
                 for one, other in pairs
             ):
                 yield f"{api} has {' on '.join(right)} in its row, but no answer depends on it"
-
-
-def report(served, kafka, corelog, unchecked):
-    """One test for each API; the exit status."""
-    found, entries = differences(kafka, corelog), known.entries(HERE)
-    failures = [line for line in found if not any(it.fullmatch(line) for it in entries.values())]
-    failures += [
-        f"{entry} (listed, but does not occur)"
-        for entry, pattern in entries.items()
-        if not any(map(pattern.fullmatch, found))
-    ]
-    failures += unchecked
-    for failure in failures:
-        print("FAILED", failure)
-    failed = {failure.split()[0] for failure in failures}
-    print(f"{len(corelog)} answers compared, for {len(table.PRINCIPALS)} principals")
-    print(f"{len(set(served) - failed)} passed, {len(failed)} failed")
-    return 1 if failed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
