@@ -19,6 +19,11 @@ def pytest_addoption(parser):
                      help="the broker to test")
     parser.addoption("--timings", action="store_true",
                      help="also fail on latency and on a single stall; needs an idle machine")
+    parser.addoption("--reference", action="store_true",
+                     help="run the client suites against Apache Kafka")
+    parser.addoption("--bootstrap", metavar="HOST:PORT",
+                     help="run tests/clients/suite against the broker that listens there")
+    parser.addoption("--log-dir", metavar="DIR", help="where that broker keeps its segments")
     console = parser.getgroup("console", "the console in a browser; see tests/console/README.md")
     console.addoption("--web", metavar="DIR", type=os.path.abspath,
                       help="serve the page from DIR, not from the binary")

@@ -27,7 +27,7 @@ class Cluster:
         self.bootstrap = self.broker.bootstrap
         running.callback(self.broker.stop)
         self.broker.start()
-        self.helper = self.own(peers(self.bootstrap)["helper"])
+        self.helper = self.own(peers(self.bootstrap, LOGS)["helper"])
 
     def own(self, peer):
         """Has the client end before the broker does."""

@@ -1,15 +1,12 @@
 """Kafka Connect copies a file to a topic while its worker is killed: each line is there once."""
 
-import contextlib
 import json
-import pathlib
 import subprocess
-import tempfile
 import urllib.request
 
 from tests.cluster.ports import free_port
 from tests.clients.suite.members import SESSION_MS
-from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.report import expect
 from tests.clients.suite.scenarios import make
 
 WORKER = "org.apache.kafka.connect.cli.ConnectDistributed"
@@ -80,26 +77,3 @@ class Worker:
     def check(self, when):
         """Lines are copied in order: one that is there twice would push the last one out."""
         expect(self.read(self.written, "read_committed"), list(range(self.written)), when)
-
-
-def run_all(report, stock, helper, prefix):
-    report.test("connect/file-source", lambda: copy(stock, helper, f"{prefix}-connect"))
-
-
-def copy(stock, helper, name):
-    own = helper.twin()
-    with contextlib.ExitStack() as running:
-        running.callback(own.stop)
-        directory = pathlib.Path(running.enter_context(tempfile.TemporaryDirectory()))
-        worker = Worker(stock, own, name, directory)
-        worker.start()
-        running.callback(worker.kill)
-        eventually(worker.configure, None, "why there is no connector", PATIENCE_S)
-        worker.write()
-        worker.check("lines before the kill")
-        worker.write()
-        worker.read(worker.written, "read_uncommitted")  # sent, and hardly committed yet
-        worker.kill()
-        worker.write()
-        worker.start()
-        worker.check("lines after the kill")

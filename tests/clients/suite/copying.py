@@ -1,11 +1,8 @@
 """A topic copied to another in transactions, together with the offsets of the group that reads it:
 each record is there once, whatever is aborted, and whoever is killed meanwhile."""
 
-import random
 import threading
-import time
 
-from tests.clients.suite.members import SESSION_MS
 from tests.clients.suite.producers import Copier, Producer
 from tests.clients.python.protocol import KafkaFailure, Record
 from tests.clients.suite.report import eventually, expect, say
@@ -19,7 +16,6 @@ PATIENCE_S = 90
 NO_COORDINATOR = (14, 15, 16)  # loading, not available, not this broker
 
 AGAIN_S = 0.5
-KILLED = ("broker", "client", "broker", "broker and client")
 
 
 class Work:
@@ -92,77 +88,6 @@ class Work:
             wanted = [one.value for one in self.wanted if one.partition == partition]
             copied = [one.value for one in found if one.partition == partition]
             expect(copied, [*wanted, b"end"], f"copies in partition {partition}")
-
-
-def copy(client, helper, name, protocol):
-    """Every third transaction is aborted, and what it has copied is copied again."""
-    work = Work(client, helper, name, protocol)
-    work.fill()
-    copier, turns, copied = work.copier(client, name), 0, 0
-    deadline = time.monotonic() + PATIENCE_S
-    while copied < len(work.wanted):
-        if time.monotonic() > deadline:
-            raise AssertionError(f"{copied} of {len(work.wanted)} copied after {PATIENCE_S} s")
-        is_commit = turns % 3 != 1
-        count = copier.copy(is_commit)
-        turns += count > 0
-        copied += count if is_commit else 0
-    copier.close()
-    work.await_offsets(wait_s=PATIENCE_S)
-    work.check()
-
-
-def taken_over(client, helper, name):
-    """Two members; each stands still in turn, until the other one has its part. What it had begun
-    to copy must not be committed when it goes on."""
-    work, over, chance = Work(client, helper, name, "classic"), threading.Event(), random.Random(1)
-    clients = [client, client.twin()]
-    threads = [work.copying(one, number, over) for number, one in enumerate(clients)]
-    try:
-        for one in clients:
-            work.fill()
-            work.await_turns(chance.randrange(1, TURNS))
-            with one.paused():
-                work.fill()
-                time.sleep(SESSION_MS / 1000 + 2)
-        work.await_offsets(wait_s=PATIENCE_S)
-    finally:
-        over.set()
-        for thread in threads:
-            thread.join()
-    work.check()
-
-
-def run_all(report, broker, clients, helper, prefix):
-    for client in clients:
-        for protocol in client.groups if client.transactions else ():
-            name = f"{client.name}-{protocol}"
-            report.test(f"restart/{client.name}/transactions-{protocol}", lambda: killed(
-                broker, client, helper, f"{prefix}-copy-{name}", protocol))
-
-
-def killed(broker, client, helper, name, protocol):
-    """Broker and client are killed while they work; the client begins again until all is done.
-
-    Apache Kafka 4.3.1 is spared: it begins before its partitions have leaders, takes them for
-    deleted, and drops the markers of what it had committed, so that this is copied again.
-    """
-    work, over, chance = Work(client, helper, name, protocol), threading.Event(), random.Random(1)
-    copying = work.copying(client, 0, over)
-    try:
-        for victims in KILLED:
-            work.fill()
-            work.await_turns(chance.randrange(1, TURNS))
-            if "client" in victims and (process := client.process):
-                process.kill()
-            if "broker" in victims and broker.name == "Corelog":
-                broker.kill()
-                broker.start()
-        work.await_offsets(wait_s=PATIENCE_S)
-    finally:
-        over.set()
-        copying.join()
-    work.check()
 
 
 def keep_copying(work, client, transactional_id, over):

@@ -112,7 +112,9 @@ class Peer:
 
     def twin(self):
         """The same client in a process of its own."""
-        return Peer(self.name, self.command, self.log, self.environment)
+        twin = Peer(self.name, self.command, self.log, self.environment)
+        twin.replication, twin.cluster = self.replication, self.cluster
+        return twin
 
     def send(self, op, **fields):
         if self.owed:

@@ -2,11 +2,16 @@
 
 import itertools
 
+from tests.clients.python.protocol import KafkaFailure
 from tests.clients.suite.members import SESSION_MS
+from tests.clients.suite.report import expect
 
 NUMBERS = itertools.count(1)
 TIMEOUT_MS = 60_000
 COPY_WAIT_MS = 1_000
+
+# INVALID_PRODUCER_EPOCH, PRODUCER_FENCED: which one a client reports depends on what it has tried.
+FENCED = (47, 90)
 
 
 class Producer:
@@ -54,3 +59,13 @@ class Copier:
 
     def close(self):
         self.client.call("copier_close", id=self.name)
+
+
+def expect_fenced(call, *also):
+    """The producer must say that it has been fenced, or with one of the codes in `also`."""
+    try:
+        call()
+    except KafkaFailure as failure:
+        expect(failure.code in (*FENCED, *also), True, f"fenced, instead of {failure}")
+    else:
+        raise AssertionError("a producer without a transaction of its own went on")

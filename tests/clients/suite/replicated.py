@@ -5,11 +5,13 @@ import pathlib
 from collections.abc import Sequence
 from typing import Any
 
-from tests.clients.suite import answers, resuming, tools
+from tests.clients.suite import answers
 from tests.clients.suite.clients import peers
 from tests.clients.suite.peer import Peer
 from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.tools import TOPICS
 from tests.cluster.launch import Cluster
+from tests.cluster.nodes import Settings
 
 BROKERS = (1, 2, 3)
 MIN_ISR = 2
@@ -28,85 +30,67 @@ SETTINGS = SESSIONS | {
 # Room for the largest records, and Corelog's default journal.
 CORELOG = {"memory.per.core": "2GiB", "journal.file.bytes": "32MiB", "journal.files": 4}
 
-# The tests of `restarts` that are about a single node.
-SKIPS = {
-    "epochs/*": "it expects one broker id, and one leader epoch for each start of that broker",
-    "restart/*/lost": "it needs write.caching and the loss of a partition's only replica",
-    "directories/*": "a broker of a cluster refuses moves between its directories",
-    "settings/*": "it checks the settings of a single node",
-    "telemetry/*": "it reads one broker's /metrics, and a client pushes to any broker",
-}
 
+class Brokers(Cluster):
+    """A cluster that tests use like one node: broker 1, from which clients bootstrap.
 
-class Brokers:
-    """Stands in for a `broker.Broker`. Clients bootstrap from broker 1.
-
-    Without a binary the brokers are Java's. Each `kill` takes the next broker.
+    Each `kill` takes the next broker.
     """
 
-    def __init__(self, binary: str | None, data: pathlib.Path, log: pathlib.Path,
-                 *settings: str) -> None:
-        self.name, self.log = "Corelog" if binary else "Apache Kafka", log
-        chosen = dict(setting.split("=", 1) for setting in settings)
-        self.cluster = Cluster(
-            binary or "", data, ["corelog" if binary else "java"] * len(BROKERS),
-            settings=SETTINGS | chosen, corelog_settings=CORELOG | chosen,
+    def __init__(self, binary: pathlib.Path, directory: pathlib.Path, kind: str,
+                 settings: Settings) -> None:
+        super().__init__(
+            binary, directory, [kind] * len(BROKERS), settings=SETTINGS | settings,
+            corelog_settings=CORELOG | settings,
             controller_settings=SESSIONS | {"min.insync.replicas": MIN_ISR})
-        self.kills = 0
+        self.kind, self.kills = kind, 0
         self.observers: dict[int, Peer] = {}
 
     @property
-    def bootstrap(self) -> str:
-        return self.cluster.broker(1).address
-
-    @property
-    def address(self) -> tuple[str, int]:
-        return self.cluster.broker(1).host, self.cluster.broker(1).port
+    def address(self) -> str:
+        return self.broker(1).address
 
     @property
     def data(self) -> pathlib.Path:
-        return self.cluster.broker(1).data
+        return self.broker(1).data
+
+    @property
+    def log(self) -> pathlib.Path:
+        return self.broker(1).log
 
     def start(self) -> None:
-        if self.cluster.nodes:
-            self.cluster.start_all([node for node in self.cluster.brokers if not node.is_running])
+        if self.nodes:
+            self.start_all([node for node in self.brokers if not node.is_running])
         else:
-            self.cluster.start()
+            super().start()
             self.observers = self.wires()
-            Peer.replication, Peer.cluster = len(BROKERS), self
-        self.gather_logs()
 
-    def stop(self) -> None:
+    def close(self) -> None:
         for wire in self.observers.values():
             wire.stop()
-        self.cluster.close()
-        self.gather_logs()
+        super().close()
 
-    def gather_logs(self) -> None:
-        """Copies the brokers' logs to `log`, each line after its broker's id."""
-        if nodes := [node for node in self.cluster.brokers if node.log.exists()]:
-            self.log.write_text("".join(
-                f"broker {node.id}: {line}\n" for node in nodes
-                for line in node.log.read_text(errors="replace").splitlines()))
+    def check_running(self) -> None:
+        for node in self.nodes:
+            node.check_running()
 
     def restart(self) -> None:
         """A rolling restart, which moves every leadership."""
-        for node in self.cluster.brokers:
+        for node in self.brokers:
             self.observers[node.id].stop()  # it would not notice that its connection has closed
-            node.stop()
-            node.start()
+            node.restart()
             self.await_full_isrs()
 
     def kill(self) -> None:
         self.await_full_isrs()
-        node = self.cluster.brokers[self.kills % len(BROKERS)]
+        node = self.brokers[self.kills % len(BROKERS)]
         self.observers[node.id].stop()
         node.kill()
         self.kills += 1
 
     def await_full_isrs(self) -> None:
-        eventually(lambda: self.cluster.tool(
-            tools.TOPICS, "--bootstrap-server", self.cluster.bootstrap, "--describe",
+        eventually(lambda: self.tool(
+            TOPICS, "--bootstrap-server", self.bootstrap, "--describe",
             "--under-replicated-partitions").count("Isr:"), 0, "under-replicated partitions")
 
     def await_metadata(self, topic: str, partitions: int) -> None:
@@ -122,7 +106,7 @@ class Brokers:
 
     def wires(self) -> dict[int, Peer]:
         """A new wire client for each broker."""
-        return {node.id: peers(node.address)["wire"] for node in self.cluster.brokers}
+        return {node.id: peers(node.address, node.directory)["wire"] for node in self.brokers}
 
 
 class Asker(answers.Asker):
@@ -137,7 +121,7 @@ class Asker(answers.Asker):
             broker = self.coordinator(GROUP, body["Groups"][0])
         elif key == answers.CONSUMER_GROUP_HEARTBEAT:
             broker = self.coordinator(GROUP, body["Group"])
-        elif key == resuming.DESCRIBE_TRANSACTIONS:
+        elif key == answers.DESCRIBE_TRANSACTIONS:
             broker = self.coordinator(TRANSACTION, body["TransactionalIDs"][0])
         elif body.get("TransactionalID"):
             broker = self.coordinator(TRANSACTION, body["TransactionalID"])
@@ -150,7 +134,7 @@ class Asker(answers.Asker):
             return self.ask(answers.FIND_COORDINATOR, 4, CoordinatorType=kind,
                             CoordinatorKeys=[name])["Coordinators"][0]
 
-        return int(resuming.persist(find)["NodeID"])
+        return int(answers.persist(find)["NodeID"])
 
     def create(self, topic: str, partitions: int) -> None:
         assignment = [{"Partition": index, "Replicas": BROKERS} for index in range(partitions)]

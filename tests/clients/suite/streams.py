@@ -8,12 +8,11 @@ import subprocess
 import time
 
 from tests.clients.suite import streams_groups
-from tests.clients.suite.cleaning import COMPACTED
 from tests.clients.suite.members import SESSION_MS
 from tests.clients.suite.peer import dotted
 from tests.clients.python.protocol import Record
 from tests.clients.suite.report import eventually, expect
-from tests.clients.suite.scenarios import make
+from tests.clients.suite.scenarios import COMPACTED, make
 
 PARTITIONS = 2
 SETTINGS = {
@@ -41,8 +40,7 @@ class WordCount:
         self.lines, self.counts = f"{name}-lines", f"{name}-counts"
         self.changelog = f"{name}-counts-changelog"
         changelog = {f"changelog.{key}": value for key, value in dotted(COMPACTED).items()}
-        java = streams_groups.JAVA if protocol == "streams" else stock.java
-        self.command = [*java, "WordCount", stock.bootstrap, name, self.lines, self.counts,
+        self.command = [*stock.java, "WordCount", stock.bootstrap, name, self.lines, self.counts,
                         f"group.protocol={protocol}",
                         *(f"{key}={value}" for key, value in (SETTINGS | changelog).items())]
         self.process, self.written, self.chance = None, collections.Counter(), random.Random(1)
@@ -104,25 +102,15 @@ class WordCount:
         expect(dict(found), {"end": [0] * PARTITIONS}, "the rest")
 
 
-def run_all(report, stock, helper, prefix, broker=None):
-    report.test("streams/word-count", lambda: count(stock, helper, f"{prefix}-streams", broker))
-    if broker:  # only the broker can shorten the sessions of a streams group
-        report.test("streams/word-count-in-streams-group",
-                    lambda: count(stock, helper, f"{prefix}-streams-group", broker, "streams"))
-        streams_groups.run_all(report, stock, helper, prefix, broker)
-
-
 def count(stock, helper, name, broker, protocol="classic"):
-    own = helper.twin()
     with contextlib.ExitStack() as running:
-        running.callback(own.stop)
-        words = WordCount(stock, own, name, protocol)
+        words = WordCount(stock, helper, name, protocol)
         running.callback(words.kill)
         for victims in ALSO_KILLED if broker else KILLED:
             words.work()
             if "client" in victims:
                 words.kill()
-            if "broker" in victims and broker.name == "Corelog":  # as in copying.killed
+            if "broker" in victims and broker.kind == "corelog":  # see restarts/test_copying.py
                 broker.kill()
                 broker.start()
         eventually(words.is_compacted, True, "whether the changelog is compacted", PATIENCE_S)

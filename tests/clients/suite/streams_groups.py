@@ -1,21 +1,16 @@
 """Kafka Streams 4.4 in a streams group: standby tasks, interactive queries, static members, and
 kafka-streams-groups."""
 
-import contextlib
 import json
 import pathlib
-import re
 import subprocess
 import tempfile
 
 from tests.clients.python.protocol import Record
-from tests.clients.suite.clients import CACHE
-from tests.clients.suite.group_tools import table
 from tests.clients.suite.report import eventually, expect
 from tests.clients.suite.scenarios import make
-from tests.clients.suite.tools import JVM, checked
+from tests.clients.suite.tools import table
 
-JAVA = [*JVM, "-cp", f"{CACHE}/reference-java:{CACHE}/java:{CACHE}/reference-jars/*"]
 STREAMS_GROUPS = "org.apache.kafka.tools.streams.StreamsGroupCommand"
 CONFIGS = "org.apache.kafka.tools.ConfigCommand"
 WORDS, PARTITIONS = [f"w{number}" for number in range(8)], 2
@@ -38,7 +33,7 @@ class Application:
                   "streams.num.standby.replicas=1,streams.session.timeout.ms=60000", main=CONFIGS)
 
     def tool(self, *arguments, main=STREAMS_GROUPS):
-        return checked([*JAVA, main, "--bootstrap-server", self.stock.bootstrap, *arguments])
+        return self.stock.run(main, *arguments)
 
     def on_group(self, *arguments):
         return self.tool("--group", self.name, *arguments)
@@ -52,7 +47,7 @@ class Application:
         path = self.files / f"{port}.properties"
         path.write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
         self.instances[port] = subprocess.Popen(
-            [*JAVA, "Queries", path, self.topic], text=True, bufsize=1,
+            [*self.stock.java, "Queries", path, self.topic], text=True, bufsize=1,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self.stock.log)
 
     def stop(self, port):
@@ -99,45 +94,10 @@ class Application:
         return self.on_group("--describe", "--state", "--verbose").split()[-4:]
 
 
-def run_all(report, stock, helper, prefix, broker):
-    report.test("streams/queries", lambda: queries(stock, helper, f"{prefix}-queries", broker))
-
-
-def queries(stock, helper, name, broker):
-    with contextlib.ExitStack() as running:
-        application = Application(running, stock, helper, name)
-        for port in PORTS:
-            application.start(port)
-        owners, state = application.advance(), application.state()
-        expect((state[0], state[-1]), ("Stable", "2"), "state and members")
-        application.stop(PORTS[0])
-        application.start(PORTS[0])
-        expect(application.advance(), owners, "owners after a static member's restart")
-        expect(application.state(), state, "the group after a static member's restart")
-        if broker.name == "Corelog":  # as in copying.killed
-            broker.kill()
-            broker.start()
-            expect(application.advance(), owners, "owners after the broker's restart")
-        describe(application, keeps_topology=broker.name == "Corelog")
-
-
-def describe(application, keeps_topology):
-    listed = table(application.tool("--list", "--state"))
-    expect({"GROUP": application.name, "STATE": "Stable"} in listed, True, f"listed in {listed}")
-    members = application.on_group("--describe", "--members")
-    expect([len(re.findall(role, members)) for role in ("ACTIVE", "STANDBY")], [2, 2], members)
-    offsets = table(application.on_group("--describe", "--offsets", "--verbose"))
-    committed = [row["CURRENT-OFFSET"] for row in offsets if row["TOPIC"] == application.topic]
-    expect(sum(map(int, committed)), application.count * len(WORDS), "committed offsets")
-    if keeps_topology:  # Apache Kafka needs a plug-in
-        topology = application.on_group("--describe", "--topology")
-        expect("counts-repartition-source" in topology, True, topology)
-
-
 def reset_and_delete(stock, name, topic):
     """kafka-streams-groups on a group whose members were killed."""
     def tool(*arguments):
-        return checked([*JAVA, STREAMS_GROUPS, "--bootstrap-server", stock.bootstrap, *arguments])
+        return stock.run(STREAMS_GROUPS, *arguments)
 
     def state():
         return [row["STATE"] for row in table(tool("--list", "--state")) if row["GROUP"] == name]

@@ -6,27 +6,13 @@ import tempfile
 
 from tests.clients.suite.report import expect
 from tests.clients.suite.scenarios import make
-from tests.clients.suite.tools import TOPICS, contains, refusal
+from tests.clients.suite.tools import REASSIGN, TOPICS, contains, refusal
 
 LEADER_ELECTION = "org.apache.kafka.tools.LeaderElectionCommand"
 METADATA_QUORUM = "org.apache.kafka.tools.MetadataQuorumCommand"
-REASSIGN = "org.apache.kafka.tools.reassign.ReassignPartitionsCommand"
-
-TESTS = []
 
 
-def tool_test(body):
-    TESTS.append(("tools/" + body.__name__.replace("_", "-"), body))
-    return body
-
-
-def run_all(report, tools, helper, prefix):
-    for name, body in TESTS:
-        report.test(name, lambda: body(tools, helper, f"{prefix}-{name.replace('/', '-')}"))
-
-
-@tool_test
-def kafka_leader_election(tools, helper, topic):
+def test_kafka_leader_election(tools, helper, topic):
     """Every partition has the leader that it should have."""
     make(helper, topic, 2)
     for kind in ("preferred", "unclean"):
@@ -38,8 +24,7 @@ def kafka_leader_election(tools, helper, topic):
                      "--partition", "9"), "UnknownTopicOrPartitionException")
 
 
-@tool_test
-def kafka_reassign_partitions(tools, helper, topic):
+def test_kafka_reassign_partitions(tools, helper, topic):
     """A partition can be told to stay where it is, and not to go where nobody is."""
     make(helper, topic)
     contains(tools.run(REASSIGN, "--list"), "No partition reassignments found.")
@@ -65,8 +50,7 @@ def status(tools):
     return dict(re.findall(r"^(\w+):\s+(.*)$", found, re.MULTILINE))
 
 
-@tool_test
-def kafka_metadata_quorum(tools, helper, topic):
+def test_kafka_metadata_quorum(tools, helper, topic):
     """One voter that follows itself without delay. The brokers of a cluster are observers."""
     before = status(tools)
     make(helper, topic)

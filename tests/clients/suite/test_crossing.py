@@ -1,13 +1,15 @@
 """What one client writes, every other reads byte for byte."""
 
 import contextlib
-import functools
 import hashlib
 import itertools
 import pathlib
 import subprocess
 
-from tests.clients.python.protocol import Record
+import pytest
+
+from tests.clients.suite.clients import TESTED
+from tests.clients.python.protocol import Record, Unsupported
 from tests.clients.suite.report import expect
 from tests.clients.suite.scenarios import CODECS, make, noise
 from tests.clients.suite.tools import CONSOLE_CONSUMER, CONSOLE_PRODUCER, checked
@@ -29,26 +31,38 @@ def certified(writer):
                b"%s:%d" % (writer.encode(), i), 0) for i in range(RECORDS)]
 
 
-def matrix(report, clients, helper, prefix):
-    """One shared partition per codec: each client appends to it, then each reads all of it."""
-    for codec in CODECS:
-        topic, written = f"{prefix}-matrix-{codec}", []
-        made_once = functools.cache(functools.partial(make, helper, topic))
+@pytest.fixture(scope="module")
+def writers():
+    """For each codec the clients that have appended to its partition, in their order."""
+    return {}
 
-        def write(client):
-            made_once()
-            client.produce(topic, certified(client.name), codec=codec)
-            written.append(client.name)
 
-        def read(client):
-            if not written:
-                raise AssertionError("no client wrote")
-            check(client.consume(topic, 0, RECORDS * len(written)), written)
+def append(client, codec, writers, prefix):
+    """One shared partition per codec, to which each client appends once."""
+    topic = f"{prefix}-matrix-{codec}"
+    if codec not in writers:
+        make(client.helper, topic)
+        writers[codec] = []
+    if client.name not in writers[codec]:
+        client.produce(topic, certified(client.name), codec=codec)
+        writers[codec].append(client.name)
 
-        for client in clients:
-            report.test(f"matrix/{codec}/{client.name}-writes", lambda: write(client))
-        for client in clients:
-            report.test(f"matrix/{codec}/{client.name}-reads", lambda: read(client))
+
+@pytest.mark.parametrize("codec", CODECS)
+@pytest.mark.parametrize("client", TESTED, indirect=True)
+def test_matrix_writes(client, codec, writers, prefix):
+    append(client, codec, writers, prefix)
+
+
+@pytest.mark.parametrize("codec", CODECS)
+@pytest.mark.parametrize("client", TESTED, indirect=True)
+def test_matrix_reads(client, codec, writers, prefix, clients):
+    for writer in TESTED:
+        with contextlib.suppress(Unsupported):
+            append(clients[writer], codec, writers, prefix)
+    written = writers[codec]
+    assert written, "no client wrote"
+    check(client.consume(f"{prefix}-matrix-{codec}", 0, RECORDS * len(written)), written)
 
 
 def check(found, written):
@@ -61,26 +75,24 @@ def check(found, written):
                f"checksum of {record.key.decode()}")
 
 
-def corpus(report, tools, helper, prefix, cache, megabytes):
+def kcat_writes(tools, topic, path):
+    checked(tools.kcat("-P", "-t", topic, "-p", "0", "-z", "zstd", "-l", str(path)), BULK_S)
+
+
+def console_producer_writes(tools, topic, path):
+    with open(path, "rb") as lines:
+        checked(tools.command(
+            CONSOLE_PRODUCER, "--topic", topic, "--compression-codec", "lz4",
+            "--request-timeout-ms", "30000"), BULK_S, stdin=lines)
+
+
+@pytest.mark.parametrize("megabytes", [20, pytest.param(300, marks=pytest.mark.soak)])
+@pytest.mark.parametrize("write", [kcat_writes, console_producer_writes])
+def test_corpus(tools, helper, topic, write, megabytes, tmp_path):
     """A real text, a line a record, from a file through console tools back to the same bytes."""
-    def kcat_writes(topic, path):
-        checked(tools.kcat("-P", "-t", topic, "-p", "0", "-z", "zstd", "-l", str(path)), BULK_S)
-
-    def console_producer_writes(topic, path):
-        with open(path, "rb") as lines:
-            checked(tools.command(
-                CONSOLE_PRODUCER, "--topic", topic, "--compression-codec", "lz4",
-                "--request-timeout-ms", "30000"), BULK_S, stdin=lines)
-
-    for write in (kcat_writes, console_producer_writes):
-        name = write.__name__.replace("_", "-")
-        report.test(f"corpus/{name}", lambda: through(
-            write, tools, helper, f"{prefix}-corpus-{name}", corpus_file(cache, megabytes)))
-
-
-def through(write, tools, helper, topic, path):
+    path = corpus_file(tmp_path, megabytes)
     make(helper, topic)
-    write(topic, path)
+    write(tools, topic, path)
     with open(path, "rb") as text:
         wanted = hashlib.file_digest(text, "sha256").hexdigest()
         text.seek(0)
@@ -96,17 +108,14 @@ def through(write, tools, helper, topic, path):
         expect(process.returncode, 0, f"exit status of {reader[0]}")
 
 
-def corpus_file(cache, megabytes):
+def corpus_file(directory, megabytes):
     """The source of the Go toolchain, again and again up to the size."""
-    path = cache / f"corpus-{megabytes}.txt"
-    if not path.exists():
-        unfinished, left = path.with_suffix(".part"), megabytes * 1_000_000
-        with open(unfinished, "wb") as out:
-            for line in source_lines():
-                if left <= 0:
-                    break
-                left -= out.write(line)
-        unfinished.rename(path)
+    path, left = directory / "corpus.txt", megabytes * 1_000_000
+    with open(path, "wb") as out:
+        for line in source_lines():
+            if left <= 0:
+                break
+            left -= out.write(line)
     return path
 
 

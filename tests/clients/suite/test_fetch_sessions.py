@@ -1,5 +1,7 @@
 """Fetch sessions (KIP-227), request by request, and what Apache Kafka 4.3.1 answers to them."""
 
+import pytest
+
 from tests.clients.suite.answers import (
     FETCH, FETCH_SESSION_ID_NOT_FOUND, UNKNOWN_ID, UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION)
 from tests.clients.python.protocol import Record
@@ -8,23 +10,6 @@ from tests.clients.suite.scenarios import noise
 
 INVALID_FETCH_SESSION_EPOCH, INCONSISTENT_TOPIC_ID, FETCH_SESSION_TOPIC_ID_ERROR = 71, 103, 106
 NAMES, IDS = (7, 12), (13, 16)
-
-TESTS = []
-
-
-def session_test(*versions):
-    def add(body):
-        for version in versions:
-            TESTS.append((f"fetch-sessions/{body.__name__.replace('_', '-')}/v{version}", version,
-                          body))
-        return body
-    return add
-
-
-def run_all(report, asker, prefix):
-    for name, version, body in TESTS:
-        topic = f"{prefix}-{name.replace('/', '-')}"
-        report.test(name, lambda: body(Fetcher(asker, version, topic)))
 
 
 class Fetcher:
@@ -63,8 +48,12 @@ class Fetcher:
             self.asker.helper.produce(self.topic, [record])
 
 
-@session_test(*NAMES, *IDS)
-def changes(fetcher):
+@pytest.fixture(params=NAMES + IDS, ids="v{}".format)
+def fetcher(request, asker, topic):
+    return Fetcher(asker, request.param, topic)
+
+
+def test_changes(fetcher):
     """Partitions are told of when they have records, an error, or another end than before."""
     empty, full = (0, False), (0, True)
     missing = (UNKNOWN_TOPIC_OR_PARTITION, False)
@@ -89,8 +78,7 @@ def changes(fetcher):
         expect(fetcher.told(offsets, forgotten), expected, f"step {step}")
 
 
-@session_test(*NAMES, *IDS)
-def turns(fetcher):
+def test_turns(fetcher):
     """Who had records is read last: an answer with room for one batch has each in its turn."""
     fetcher.produce(0, 1, 2, 3)
     found = fetcher.told({3: 0, 1: 0, 0: 0, 2: 0}, MaxBytes=10)
@@ -99,8 +87,7 @@ def turns(fetcher):
     expect(turns, [[3], [1], [0], [2], [3], [1]], "whose records come")
 
 
-@session_test(*NAMES, *IDS)
-def errors(fetcher):
+def test_errors(fetcher):
     """A session has one way to name topics, and one next epoch; who errs does not end it."""
     fetcher.told({0: 0})
     first = fetcher.session
@@ -117,8 +104,7 @@ def errors(fetcher):
     expect(fetcher.told(), {}, "it goes on")
 
 
-@session_test(*NAMES, *IDS)
-def ends(fetcher):
+def test_ends(fetcher):
     """A session ends with a full request that names it, and with its last partition."""
     def next_code():
         return fetcher.ask(SessionID=first, SessionEpoch=1)["ErrorCode"]
@@ -139,8 +125,7 @@ def ends(fetcher):
     expect((fetcher.session, next_code()), (0, FETCH_SESSION_ID_NOT_FOUND), "none is left")
 
 
-@session_test(*NAMES, *IDS)
-def topics_that_go(fetcher):
+def test_topics_that_go(fetcher):
     """One that is made again is another one for those who know its id."""
     by_id, helper = fetcher.version in IDS, fetcher.asker.helper
     fetcher.produce(0)
@@ -153,8 +138,8 @@ def topics_that_go(fetcher):
     expect(fetcher.told(), {0: again}, "each time")
 
 
-@session_test(*IDS)
-def ids_that_nobody_knows(fetcher):
+@pytest.mark.parametrize("fetcher", IDS, indirect=True, ids="v{}".format)
+def test_ids_that_nobody_knows(fetcher):
     unknown = {0: (UNKNOWN_TOPIC_ID, False)}
     expect(fetcher.told({0: 0}, TopicID=UNKNOWN_ID), unknown, "at first")
     expect(fetcher.told({1: 0}), {0: unknown[0], 1: (0, False)}, "with one that is there")

@@ -6,37 +6,10 @@ from tests.clients.suite.members import Group, places, span
 from tests.clients.python.protocol import Record
 from tests.clients.suite.report import eventually, expect
 from tests.clients.suite.scenarios import make
-from tests.clients.suite.tools import contains
+from tests.clients.suite.tools import contains, table
 
 CONSUMER_GROUPS = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"
 PARTITIONS, COMMITTED, END = 3, 4, 5
-
-FIRST_COLUMNS = (
-    "GROUP", "TOPIC", "Topic", "TransactionalId", "CoordinatorId", "ProducerId")
-
-TESTS = []
-
-
-def tool_test(body):
-    TESTS.append((body.__name__.replace("_", "-"), body))
-    return body
-
-
-def run_all(report, tools, helper, prefix):
-    for name, body in TESTS:
-        report.test(f"tools/consumer-groups/{name}",
-                    functools.partial(body, tools, helper, f"{prefix}-tools-{name}"))
-
-
-def table(output):
-    """The rows of a table that a tool printed, each as {column: text}."""
-    split = "\t" if "\t" in output else None  # the cells of those with tabs may be empty
-    lines = [
-        [cell.strip() for cell in line.split(split)]
-        for line in output.splitlines() if line.strip()]
-    [header] = [line for line in lines if line[0] in FIRST_COLUMNS]
-    rows = lines[lines.index(header) + 1:]
-    return [dict(zip(header, row)) for row in rows]
 
 
 def fill(helper, topic, records):
@@ -82,18 +55,15 @@ def described(tools, helper, name, protocol, state_of):
         expect(found, (state_of, "Stable", "1"), "--state")
 
 
-@tool_test
-def describe_classic(tools, helper, name):
+def test_describe_classic(tools, helper, name):
     described(tools, helper, name, "classic", "range")
 
 
-@tool_test
-def describe_consumer(tools, helper, name):
+def test_describe_consumer(tools, helper, name):
     described(tools, helper, name, "consumer", "uniform")
 
 
-@tool_test
-def reset_and_delete(tools, helper, name):
+def test_reset_and_delete(tools, helper, name):
     """Resets, deletes offsets, deletes: first refused while there is a member, then done."""
     def run(*arguments):
         return tools.run(CONSUMER_GROUPS, "--group", name, *arguments)

@@ -3,12 +3,15 @@
 import dataclasses
 import functools
 import time
-from typing import Callable
 
+import pytest
+
+from tests.clients.suite.answers import INVALID_CONFIG
+from tests.clients.suite.clients import BOTH, with_protocols
 from tests.clients.suite.members import Group, Member, places, span
 from tests.clients.python.protocol import Record, Unsupported
 from tests.clients.suite.report import eventually, expect, expect_code
-from tests.clients.suite.scenarios import INVALID_CONFIG, make
+from tests.clients.suite.scenarios import make
 
 UNKNOWN_MEMBER_ID, NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND = 25, 68, 69
 GROUP_SUBSCRIBED_TO_TOPIC = 86
@@ -16,24 +19,6 @@ GROUP_SUBSCRIBED_TO_TOPIC = 86
 STATIC_SESSION_MS = 20_000  # long enough that nobody misses a member that comes back
 EXPIRY_S = 25  # when the others must have the part of a member that was killed
 DELETION_S = 5  # for a member to give up a deleted topic, which no client is required to do
-
-SCENARIOS = []
-
-
-@dataclasses.dataclass
-class Scenario:
-    name: str
-    body: Callable
-    protocols: tuple
-    cannot: dict  # {client/protocol: why}, where only the suite can tell
-
-
-def scenario(protocols=("classic", "consumer"), cannot=None):
-    def register(body):
-        name = body.__name__.replace("_", "-")
-        SCENARIOS.append(Scenario(name, body, protocols, cannot or {}))
-        return body
-    return register
 
 
 @dataclasses.dataclass
@@ -85,13 +70,35 @@ class Stage:
         self.client.call("group_alter", group=self.group.name, offsets=offsets)
 
 
+def scenario(protocols=BOTH, cannot=None):
+    """Runs a test with each client and protocol.
+
+    `cannot` is {client/protocol: why}, where only the suite can tell.
+    """
+    def case(name, protocol):
+        why = (cannot or {}).get(f"{name}/{protocol}", "")
+        return pytest.param(name, protocol, marks=pytest.mark.skipif(bool(why), reason=why))
+
+    return pytest.mark.parametrize(("client", "protocol"), [
+        case(*one) for one in with_protocols(lambda _, protocol: protocol in protocols)],
+        indirect=["client"])
+
+
+@pytest.fixture
+def stage(client, protocol, helper, name):
+    with Group(name, protocol) as group:
+        yield Stage(client, helper, group)
+        # A failure has ended the clients, and their members with them.
+        group.members = [member for member in group.members if member.client.process]
+
+
 def normal(state):
     """Clients spell states in their own ways; null where one hides it."""
     return state and state.replace("_", "").lower()
 
 
 @scenario()
-def join(stage):
+def test_join(stage):
     """A group of one reads, commits and leaves; its second life goes on behind the commit."""
     topic = stage.topic(3, records=10)
     member = stage.open([topic])
@@ -108,7 +115,7 @@ def join(stage):
 
 
 @scenario()
-def rebalance_on_join_and_leave(stage):
+def test_rebalance_on_join_and_leave(stage):
     """Commits before each change: every record is read once, whoever reads it."""
     topic, group = stage.topic(4, records=2), stage.group
     stage.open([topic])
@@ -127,7 +134,7 @@ def rebalance_on_join_and_leave(stage):
 
 
 @scenario(protocols=("consumer",))
-def resubscribe_after_a_join(stage):
+def test_resubscribe_after_a_join(stage):
     """librdkafka loses the subscription if it was told to revoke sooner than Kafka would."""
     client = stage.client
     if client.name != "librdkafka":
@@ -143,7 +150,7 @@ def resubscribe_after_a_join(stage):
 
 
 @scenario(protocols=("classic",))  # with the new one the broker sets the session, of 45 s
-def killed_member(stage):
+def test_killed_member(stage):
     topic, group = stage.topic(4), stage.group
     other = group.own_process(stage.client)
     stage.open([topic])
@@ -157,7 +164,7 @@ def killed_member(stage):
 
 @scenario(cannot={
     "franz-go/consumer": "franz-go leaves as a static member without its instance id"})
-def static_members(stage):
+def test_static_members(stage):
     """Each in turn goes and comes back, the leader, too: it gets its part, nobody else notices."""
     topic, group = stage.topic(4), stage.group
 
@@ -179,7 +186,7 @@ def static_members(stage):
 
 
 @scenario()
-def cooperative_rebalance(stage):
+def test_cooperative_rebalance(stage):
     """Who stays keeps what is not given away, through a join and a leave."""
     topic, group = stage.topic(4), stage.group
     assignor = "cooperative-sticky" if group.protocol == "classic" else None
@@ -197,7 +204,7 @@ def cooperative_rebalance(stage):
 
 
 @scenario()
-def pattern(stage):
+def test_pattern(stage):
     """A topic that is made later and matches is read."""
     group = stage.group
     early = stage.topic(2, records=3, suffix="-early")
@@ -210,7 +217,7 @@ def pattern(stage):
 
 
 @scenario()
-def growing_topic(stage):
+def test_growing_topic(stage):
     topic, group = stage.topic(2, records=3), stage.group
     stage.open([topic])
     group.read(span(topic, 2, 0, 3))
@@ -223,7 +230,7 @@ def growing_topic(stage):
 
 @scenario(cannot={
     "kafkajs/classic": "kafkajs joins again for ever while a topic of its own is missing"})
-def deleted_topic(stage):
+def test_deleted_topic(stage):
     """The group goes on with the other topic."""
     kept = stage.topic(2, records=3, suffix="-kept")
     gone = stage.topic(2, records=3, suffix="-gone")
@@ -242,7 +249,7 @@ def deleted_topic(stage):
 
 
 @scenario()
-def commit_metadata(stage):
+def test_commit_metadata(stage):
     """An explicit commit comes back with its metadata and leader epoch, and is where to go on."""
     topic, group = stage.topic(2, records=5), stage.group
     # One from before the log began would have the member start at its beginning.
@@ -258,7 +265,7 @@ def commit_metadata(stage):
 
 
 @scenario()
-def altered_offsets(stage):
+def test_altered_offsets(stage):
     """An admin client sets offsets, unless somebody is there."""
     topic, group = stage.topic(2, records=5), stage.group
     stage.alter([[topic, 0, 4, "by hand", -1], [topic, 1, 3, "", -1]])
@@ -273,7 +280,7 @@ def altered_offsets(stage):
 
 
 @scenario()
-def list_describe_delete(stage):
+def test_list_describe_delete(stage):
     client, group = stage.client, stage.group
     topic = stage.topic(3, records=2)
     member = stage.open([topic])
@@ -296,7 +303,7 @@ def list_describe_delete(stage):
 
 
 @scenario()
-def deleted_offsets(stage):
+def test_deleted_offsets(stage):
     topic, group = stage.topic(2, records=5), stage.group
     forget = functools.partial(
         stage.client.call, "group_forget", group=group.name, places=[[topic, 0]])
@@ -313,7 +320,7 @@ def deleted_offsets(stage):
 
 
 @scenario()
-def altered_configs(stage):
+def test_altered_configs(stage):
     """A member goes on reading while the group has configs of its own, and loses them."""
     client, group = stage.client, stage.group
     alter = functools.partial(client.alter, group.name, kind="group")
@@ -336,29 +343,3 @@ def altered_configs(stage):
     group.read(span(topic, 2, 3, 6))
     alter(consumer_heartbeat_interval_ms=None)
     eventually(interval, [default, "DEFAULT_CONFIG"], "interval without a change")
-
-
-def runs(report, clients, helper, prefix):
-    """For each client and protocol a function that runs its tests, one after the other."""
-    return [
-        functools.partial(run_client, report, client, protocol, helper, prefix)
-        for client in clients for protocol in client.groups]
-
-
-def run_client(report, client, protocol, helper, prefix):
-    own = client.twin()  # its protocols are tested at the same time
-    try:
-        for one in SCENARIOS:
-            if protocol in one.protocols:
-                group = Group(f"{prefix}-{client.name}-{protocol}-{one.name}", protocol)
-                report.test(f"{client.name}/{protocol}-group/{one.name}",
-                            lambda: run_one(one, group, own, helper))
-    finally:
-        own.stop()
-
-
-def run_one(one, group, client, helper):
-    if why := one.cannot.get(f"{client.name}/{group.protocol}"):
-        raise Unsupported(why)
-    with group:
-        one.body(Stage(client, helper, group))

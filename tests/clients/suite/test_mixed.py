@@ -1,10 +1,9 @@
 """Different clients in one consumer group: each understands what any other, as the leader, says."""
 
-import functools
+import pytest
 
 from tests.clients.suite.members import Group, places, span
 from tests.clients.python.protocol import Record
-from tests.clients.suite.report import side_by_side
 from tests.clients.suite.scenarios import make
 
 PARTITIONS = 12
@@ -24,19 +23,10 @@ GROUPS = {
 }
 
 
-def run_all(report, clients, helper, prefix):
-    side_by_side([
-        functools.partial(run_group, report, clients, helper, f"{prefix}-mixed-{name}", name)
-        for name in GROUPS])
-
-
-def run_group(report, clients, helper, topic, name):
-    members = [(clients[client], protocol) for client, protocol in GROUPS[name]]
-    report.test(f"mixed-group/{name}", lambda: run_one(topic, members, helper))
-
-
-def run_one(name, members, helper):
+@pytest.mark.parametrize("kind", GROUPS)
+def test_mixed_group(clients, helper, name, kind):
     """Everybody gets a part; one after the other leaves; all records are read, each once."""
+    members = [(clients[client], protocol) for client, protocol in GROUPS[kind]]
     make(helper, name, PARTITIONS)
     with Group(name, protocol=None) as group:
         for client, protocol in members:

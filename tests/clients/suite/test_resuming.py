@@ -1,40 +1,15 @@
 """Whoever ends a transaction that another process has begun, with that one's producer id and epoch,
 as Flink's exactly-once sink does after a restart. It does not know whether that was done before."""
 
+from tests.clients.suite.answers import DESCRIBE_TRANSACTIONS, persist
 from tests.clients.suite.producers import Producer
 from tests.clients.python.protocol import Record
 from tests.clients.suite.report import eventually, expect
 from tests.clients.suite.scenarios import make
 
-INIT_PRODUCER_ID, END_TXN, DESCRIBE_TRANSACTIONS = 22, 26, 65
+INIT_PRODUCER_ID, END_TXN = 22, 26
 NONE, INVALID_TXN_STATE = 0, 48
-# COORDINATOR_LOAD_IN_PROGRESS to NOT_COORDINATOR, and CONCURRENT_TRANSACTIONS
-AGAIN = (14, 15, 16, 51)
 VERSIONS = (3, 5)  # since 5 an end raises the epoch
-
-TESTS = []
-
-
-def resuming_test(body):
-    TESTS.append(("resuming/" + body.__name__.replace("_", "-"), body))
-    return body
-
-
-def run_all(report, asker, prefix):
-    for name, body in TESTS:
-        report.test(name, lambda: body(asker, f"{prefix}-{name.replace('/', '-')}"))
-
-
-def persist(ask):
-    """Asks until the broker no longer wants to be asked again."""
-    answers = []
-
-    def done():
-        answers.append(ask())
-        return answers[-1]["ErrorCode"] not in AGAIN
-
-    eventually(done, True, "an answer")
-    return answers[-1]
 
 
 def end(asker, version, name, who, commit):
@@ -44,11 +19,10 @@ def end(asker, version, name, who, commit):
         Commit=commit))["ErrorCode"]
 
 
-@resuming_test
-def commits_what_another_has_begun(asker, prefix):
+def test_commits_what_another_has_begun(asker, topic):
     """It may say so again, and not the contrary."""
     for version in VERSIONS:
-        name = f"{prefix}-{version}"
+        name = f"{topic}-{version}"
         make(asker.helper, name)
         first = Producer(asker.helper, name)
         first.begin()
@@ -63,11 +37,10 @@ def commits_what_another_has_begun(asker, prefix):
         expect(record.value, b"prepared", "the record")
 
 
-@resuming_test
-def commits_what_nobody_has_begun(asker, prefix):
+def test_commits_what_nobody_has_begun(asker, topic):
     """It is told so, and the id can be used all the same."""
     for version in VERSIONS:
-        name = f"{prefix}-{version}"
+        name = f"{topic}-{version}"
         make(asker.helper, name)
         found = persist(lambda: asker.ask(
             INIT_PRODUCER_ID, 4, TransactionalID=name, TransactionTimeoutMillis=60_000))

@@ -6,11 +6,12 @@ import functools
 import time
 from typing import NamedTuple
 
+import pytest
+
 from tests.clients.python.protocol import Record, Unsupported
-from tests.clients.suite.group_tools import table
-from tests.clients.suite.report import eventually, expect, side_by_side
+from tests.clients.suite.report import eventually, expect
 from tests.clients.suite.scenarios import make
-from tests.clients.suite.tools import contains
+from tests.clients.suite.tools import contains, table
 
 CLIENTS = ("librdkafka", "java", "franz-go")
 SHARE_GROUPS = "org.apache.kafka.tools.consumer.group.ShareGroupCommand"
@@ -20,7 +21,8 @@ GROUPS = "org.apache.kafka.tools.GroupsCommand"
 POLL_MS, PATIENCE_S = 200, 60
 LOCK_MS = 15_000  # the least that Apache Kafka allows by default
 
-SCENARIOS, TOOL_TESTS = [], []
+each_client = pytest.mark.parametrize("client", CLIENTS, indirect=True)
+one_client = pytest.mark.parametrize("client", ["librdkafka"], indirect=True)
 
 
 class Delivery(NamedTuple):
@@ -108,17 +110,18 @@ class Queue:
         worker.close()
 
 
+@pytest.fixture
+def queue(client, helper, name):
+    with contextlib.ExitStack() as cleanup:
+        yield Queue(client, helper, name, cleanup)
+
+
 def again(deliveries, count):
     return [one._replace(count=count) for one in deliveries]
 
 
-def scenario(body):
-    SCENARIOS.append(body)
-    return body
-
-
-@scenario
-def implicit(queue):
+@each_client
+def test_implicit(queue):
     queue.create(partitions=3)
     sent, worker = queue.fill(700), queue.open(explicit=False)
     expect(worker.work(len(sent), judge=None), sent, "deliveries")
@@ -126,8 +129,8 @@ def implicit(queue):
     queue.expect_drained(queue.open())
 
 
-@scenario
-def accept_release_reject(queue):
+@each_client
+def test_accept_release_reject(queue):
     """A record that is always released is archived at the delivery limit."""
     queue.create(share_delivery_count_limit=3)
     sent, worker = queue.fill(12), queue.open()
@@ -137,8 +140,8 @@ def accept_release_reject(queue):
     queue.expect_drained(worker)
 
 
-@scenario
-def one_at_a_time(queue):
+@each_client
+def test_one_at_a_time(queue):
     """Two workers hold different records of one batch."""
     queue.create()
     sent, workers = queue.fill(8), [queue.open(exactly=1) for _ in range(2)]
@@ -154,8 +157,8 @@ def one_at_a_time(queue):
         worker.close()
 
 
-@scenario
-def killed_worker(queue):
+@each_client
+def test_killed_worker(queue):
     """Its records return with the end of its connection: the lock would outlast the test."""
     queue.create(share_record_lock_duration_ms=60_000)
     sent, first = queue.fill(5), queue.open_apart()
@@ -168,8 +171,8 @@ def killed_worker(queue):
     queue.expect_drained(second)
 
 
-@scenario
-def read_committed(queue):
+@each_client
+def test_read_committed(queue):
     queue.create(share_isolation_level="read_committed")
     call = functools.partial(queue.helper.call, id=queue.name)
     call("producer_open", transactional_id=queue.name, timeout_ms=60_000, codec="none")
@@ -183,8 +186,8 @@ def read_committed(queue):
     worker.close()
 
 
-@scenario
-def renew(queue):
+@each_client
+def test_renew(queue):
     queue.create()
     sent, worker = queue.fill(1), queue.open()
     expect(worker.receive(), sent, "delivery")
@@ -195,8 +198,10 @@ def renew(queue):
     queue.expect_drained(worker)
 
 
-@scenario
-def dead_letters(queue):
+@each_client
+def test_dead_letters(queue):
+    if queue.helper.cluster:
+        raise Unsupported("the controller of Apache Kafka 4.3 has no share.version 2")
     letters = f"dlq.{queue.name}"
     queue.helper.create(letters, errors_deadletterqueue_group_enable="true")
     queue.cleanup.callback(queue.helper.delete, letters)
@@ -215,7 +220,8 @@ def dead_letters(queue):
     queue.expect_drained(worker)
 
 
-def hung_worker(queue):
+@one_client  # it waits for a lock to expire
+def test_hung_worker(queue):
     """Its records return when their locks expire, although its connection stays."""
     queue.create(share_record_lock_duration_ms=LOCK_MS)
     sent, first = queue.fill(1), queue.open_apart()
@@ -226,13 +232,8 @@ def hung_worker(queue):
     second.close()
 
 
-def tool_test(body):
-    TOOL_TESTS.append(body)
-    return body
-
-
-@tool_test
-def describe_reset_delete(queue, tools):
+@one_client
+def test_tool_describe_reset_delete(queue, tools):
     def run(*arguments):
         return tools.run(SHARE_GROUPS, "--group", queue.name, *arguments)
 
@@ -264,8 +265,8 @@ def describe_reset_delete(queue, tools):
     expect(queue.name in tools.run(SHARE_GROUPS, "--list").split(), False, "listed")
 
 
-@tool_test
-def console_consumer(queue, tools):
+@one_client
+def test_tool_console_consumer(queue, tools):
     queue.create()
     queue.fill(3)
     printed = tools.run(CONSOLE_SHARE_CONSUMER, "--topic", queue.name, "--group", queue.name,
@@ -274,8 +275,8 @@ def console_consumer(queue, tools):
     queue.expect_drained(queue.open())
 
 
-@tool_test
-def performance(queue, tools):
+@one_client
+def test_tool_performance(queue, tools):
     queue.create()
     queue.fill(3000)
     printed = tools.run(SHARE_PERFORMANCE, "--topic", queue.name, "--group", queue.name,
@@ -283,30 +284,3 @@ def performance(queue, tools):
     header, row = ([cell.strip() for cell in line.split(",")]
                    for line in printed.splitlines() if line.count(",") > 4)
     expect(dict(zip(header, row, strict=True))["data.consumed.in.nMsg"], "3000", "records")
-
-
-def run_all(report, clients, tools, helper, prefix):
-    """Clients side by side. Only one waits for a lock to expire."""
-    def run(client, label, bodies, *arguments):
-        own = client.twin()
-
-        def attempt(body, name):
-            if body is dead_letters and helper.cluster:
-                raise Unsupported("the controller of Apache Kafka 4.3 has no share.version 2")
-            with contextlib.ExitStack() as cleanup:
-                queue = Queue(own, helper, f"{prefix}-{client.name}-share-{name}", cleanup)
-                body(queue, *arguments)
-
-        try:
-            for body in bodies:
-                name = body.__name__.replace("_", "-")
-                report.test(f"{label}/{name}", functools.partial(attempt, body, name))
-        finally:
-            own.stop()
-
-    python = clients["librdkafka"]
-    side_by_side([
-        *(functools.partial(run, clients[name], f"{name}/share-group", SCENARIOS)
-          for name in CLIENTS),
-        functools.partial(run, python, "librdkafka/share-group", [hung_worker]),
-        functools.partial(run, python, "tools/share-group", TOOL_TESTS, tools)])

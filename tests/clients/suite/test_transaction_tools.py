@@ -2,31 +2,22 @@
 
 import functools
 
-from tests.clients.suite.group_tools import table
-from tests.clients.suite.producers import Producer
+import pytest
+
+from tests.clients.suite.producers import Producer, expect_fenced
 from tests.clients.python.protocol import Record
 from tests.clients.suite.report import eventually, expect, expect_code
 from tests.clients.suite.scenarios import make
-from tests.clients.suite.tools import contains, refusal
-from tests.clients.suite.transactions import expect_fenced
+from tests.clients.suite.tools import contains, refusal, table
 
 TRANSACTIONS = "org.apache.kafka.tools.TransactionsCommand"
 TRANSACTIONAL_ID_NOT_FOUND = 105
 TIMEOUT_MS = 50_000
 
-TESTS = []
 
-
-def tool_test(body):
-    TESTS.append((body.__name__.replace("_", "-"), body))
-    return body
-
-
-def run_all(report, tools, java, helper, prefix):
-    for name, body in TESTS:
-        report.test(f"tools/transactions/{name}", functools.partial(
-            body, functools.partial(tools.run, TRANSACTIONS), helper, f"{prefix}-tools-txn-{name}"))
-    report.test("java/transactions/admin", lambda: admin(java, helper, f"{prefix}-java-txn-admin"))
+@pytest.fixture
+def run(tools):
+    return functools.partial(tools.run, TRANSACTIONS)
 
 
 def opened(helper, name):
@@ -42,8 +33,7 @@ def stable(helper, topic):
     return [helper.offset(topic, "stable", partition) for partition in range(2)]
 
 
-@tool_test
-def list_and_describe(run, helper, name):
+def test_list_and_describe(run, helper, name):
     """First while it is open, then after it was committed."""
     producer = opened(helper, name)
     for state, places in (("Ongoing", {f"{name}-0", f"{name}-1"}), ("CompleteCommit", {""})):
@@ -62,8 +52,7 @@ def list_and_describe(run, helper, name):
              "could not be found")
 
 
-@tool_test
-def describe_producers(run, helper, name):
+def test_describe_producers(run, helper, name):
     def start():
         output = run("describe-producers", "--topic", name, "--partition", "1")
         [row] = table(output)
@@ -76,8 +65,7 @@ def describe_producers(run, helper, name):
     expect(start()[1], "None", "start of a transaction after the end")
 
 
-@tool_test
-def find_hanging(run, helper, name):
+def test_find_hanging(run, helper, name):
     """An open transaction of which the coordinator knows is none, however old it is."""
     producer = opened(helper, name)
     found = run("find-hanging", "--topic", name, "--max-transaction-timeout", "0")
@@ -86,8 +74,7 @@ def find_hanging(run, helper, name):
     producer.end()
 
 
-@tool_test
-def abort(run, helper, name):
+def test_abort(run, helper, name):
     """One partition at a time, without the coordinator."""
     producer = opened(helper, name)
     run("abort", "--topic", name, "--partition", "1", "--start-offset", "0")
@@ -98,16 +85,16 @@ def abort(run, helper, name):
     eventually(lambda: stable(helper, name)[0], 2, "stable offset of the other partition")
 
 
-@tool_test
-def force_terminate(run, helper, name):
+def test_force_terminate(run, helper, name):
     producer = opened(helper, name)
     run("forceTerminateTransaction", "--transactionalId", name)
     eventually(lambda: stable(helper, name), [2, 2], "stable offsets")
     expect_fenced(producer.end)
 
 
-def admin(java, helper, name):
+def test_admin(clients, helper, name):
     """What it says of an open transaction, and that it can fence the producer."""
+    java = clients["java"]
     producer = opened(helper, name)
     expect(java.call("transaction_list")[name], "Ongoing", "listed state")
     found = java.call("transaction_describe", transactional_id=name)

@@ -4,29 +4,22 @@ import dataclasses
 import functools
 import time
 
-from tests.clients.suite import copying
+import pytest
+
+from tests.clients.suite.clients import TESTED, named, with_old_java
 from tests.clients.suite.members import Group
-from tests.clients.suite.producers import Producer
-from tests.clients.python.protocol import KafkaFailure, Record
+from tests.clients.suite.producers import Producer, expect_fenced
+from tests.clients.python.protocol import Record
 from tests.clients.suite.report import eventually, expect, expect_in_time
 from tests.clients.suite.scenarios import make
 
 COMMITTED, UNCOMMITTED = "read_committed", "read_uncommitted"
 
-# INVALID_PRODUCER_EPOCH, PRODUCER_FENCED: which one a client reports depends on what it has tried.
-FENCED = (47, 90)
 INVALID_TXN_STATE = 48
 
 EXPIRY_S = 40  # Apache Kafka looks for transactions that are too old every ten seconds
 QUICK_S = 8
 MANY, MANY_S = 200, 60
-
-SCENARIOS = []
-
-
-def scenario(body):
-    SCENARIOS.append((body.__name__.replace("_", "-"), body))
-    return body
 
 
 @dataclasses.dataclass
@@ -61,6 +54,19 @@ class Stage:
         eventually(self.ends, [stable, latest], f"stable and latest offset {what}", wait_s)
 
 
+def pytest_generate_tests(metafunc):
+    if "stage" in metafunc.fixturenames:
+        name = metafunc.function.__name__.removeprefix("test_").replace("_", "-")
+        metafunc.parametrize("client", with_old_java(
+            lambda client: name.startswith(client.transactions)), indirect=True)
+
+
+@pytest.fixture
+def stage(client, helper, name):
+    make(helper, name)
+    return Stage(client, helper, name)
+
+
 def records(*values, partition=0):
     return [Record(value.encode(), b"k", partition) for value in values]
 
@@ -74,18 +80,7 @@ def until_any(read, tries=20):
     return next(filter(None, (read() for _ in range(tries))), [])
 
 
-def expect_fenced(call, *also):
-    """The producer must say that it has been fenced, or with one of the codes in `also`."""
-    try:
-        call()
-    except KafkaFailure as failure:
-        expect(failure.code in (*FENCED, *also), True, f"fenced, instead of {failure}")
-    else:
-        raise AssertionError("a producer without a transaction of its own went on")
-
-
-@scenario
-def commit(stage):
+def test_commit(stage):
     """Two partitions get their records, each once, in order, whoever reads."""
     topic = f"{stage.name}-2"
     make(stage.helper, topic, 2)
@@ -108,8 +103,7 @@ def commit(stage):
             expect([record.offset for record in part], [*range(50), 51], "offsets")
 
 
-@scenario
-def abort(stage):
+def test_abort(stage):
     """What is aborted is hidden from readers of committed records alone; offsets count it."""
     producer, committed, everything = stage.producer(), [], []
     for number in range(6):
@@ -124,8 +118,7 @@ def abort(stage):
     expect(stage.read(COMMITTED, 21, first=15), [*committed[10:], "end"], "from within an aborted")
 
 
-@scenario
-def open_holds_back(stage):
+def test_open_holds_back(stage):
     """Also what others have written behind it; readers go on once it has ended, either way."""
     reader = stage.client.twin()
     try:
@@ -155,8 +148,7 @@ def open_holds_back(stage):
         reader.stop()
 
 
-@scenario
-def position(stage):
+def test_position(stage):
     """A reader gets to the end, though the last records are hidden from it."""
     producer = stage.producer()
     producer.write(stage.name, records("a", "b"))
@@ -175,8 +167,7 @@ def read_to_end(stage, isolation):
         "read_to_end", topic=stage.name, partition=0, isolation=isolation, wait_ms=10_000)
 
 
-@scenario
-def fencing(stage):
+def test_fencing(stage):
     """Who takes over the id aborts what is open, and the first one can neither send nor commit."""
     for number, attempt in enumerate(("send", "commit")):
         first = stage.producer()
@@ -195,8 +186,7 @@ def fencing(stage):
     expect(stage.read(COMMITTED, 2), ["send", "commit"], COMMITTED)
 
 
-@scenario
-def empty(stage):
+def test_empty(stage):
     """Transactions without a record end either way, and the producer goes on."""
     producer = stage.producer()
     for is_commit in (True, False, True):
@@ -209,8 +199,7 @@ def empty(stage):
     stage.await_ends(2, 2, "at last")
 
 
-@scenario
-def many_small(stage):
+def test_many_small(stage):
     producer, started = stage.producer(), time.monotonic()
     for number in range(MANY):
         producer.write(stage.name, records(str(number)))
@@ -219,8 +208,7 @@ def many_small(stage):
     expect(stage.read(COMMITTED, MANY), [str(number) for number in range(MANY)], COMMITTED)
 
 
-@scenario
-def timeout(stage):
+def test_timeout(stage):
     """The broker aborts what is open for too long; its producer learns of it, and has no part in
     what the next one with the id does."""
     slow = stage.producer(timeout_ms=2_000)
@@ -232,62 +220,36 @@ def timeout(stage):
     expect(stage.read(COMMITTED, 1), ["kept"], COMMITTED)
 
 
-def runs(report, clients, helper, prefix):
-    """For each client a function that runs its tests, one after the other."""
-    return [
-        functools.partial(run_client, report, client, helper, f"{prefix}-txn-{client.name}")
-        for client in clients if client.transactions]
+WRITERS = named(lambda client: "" in client.transactions)
 
 
-def run_client(report, client, helper, prefix):
-    own = client.twin()  # Java's is asked about the transactions of others at the same time
-    try:
-        for name, body in SCENARIOS:
-            if name.startswith(client.transactions):
-                stage = Stage(own, helper, f"{prefix}-{name}")
-                report.test(f"{client.name}/transactions/{name}", lambda: run_one(body, stage))
-        for protocol in client.groups:
-            report.test(f"{client.name}/transactions/copy-{protocol}", lambda: copying.copy(
-                own, helper, f"{prefix}-copy-{protocol}", protocol))
-        if "classic" in client.groups:  # with the new protocol the broker sets the session, of 45 s
-            report.test(f"{client.name}/transactions/copy-taken-over", lambda: copying.taken_over(
-                own, helper, f"{prefix}-copy-taken-over"))
-    finally:
-        own.stop()
+@pytest.fixture(scope="module")
+def shared(clients, helper, prefix):
+    """One shared partition, and a function that has a client write to it unless it has done so."""
+    topic = f"{prefix}-txn-crossing"
+    make(helper, topic)
+    return topic, functools.cache(lambda writer: overlapping(clients[writer], topic))
 
 
-def run_one(body, stage):
-    make(stage.helper, stage.name)
-    body(stage)
+@pytest.mark.parametrize("writer", WRITERS)
+def test_overlapping_writes(shared, writer):
+    _, written = shared
+    written(writer)
 
 
-def crossing(report, clients, helper, prefix):
-    """One shared partition: each client with transactions writes to it, then each client reads."""
-    topic, log = f"{prefix}-txn-crossing", []
-    made_once = functools.cache(functools.partial(make, helper, topic))
-
-    def write(client):
-        made_once()
-        log.extend(overlapping(client, topic))
-
-    def read(client):
-        if not log:
-            raise AssertionError("no client wrote")
-        if client.name == "kafkajs":
-            read_in_group(client, topic, [(0, offset) for offset, _, committed in log if committed])
-            return
-        for isolation in (UNCOMMITTED, COMMITTED):
-            wanted = [
-                (offset, value) for offset, value, committed in log
-                if committed or isolation == UNCOMMITTED]
-            found = client.consume(topic, 0, len(wanted), isolation=isolation)
-            expect([(record.offset, record.value.decode()) for record in found], wanted, isolation)
-
-    for client in clients:
-        if "" in client.transactions:
-            report.test(f"transactions/{client.name}-writes", lambda: write(client))
-    for client in clients:
-        report.test(f"transactions/{client.name}-reads", lambda: read(client))
+@pytest.mark.parametrize("client", TESTED, indirect=True)
+def test_overlapping_reads(shared, client):
+    topic, written = shared
+    log = sorted(record for writer in WRITERS for record in written(writer))
+    if client.name == "kafkajs":
+        read_in_group(client, topic, [(0, offset) for offset, _, committed in log if committed])
+        return
+    for isolation in (UNCOMMITTED, COMMITTED):
+        wanted = [
+            (offset, value) for offset, value, committed in log
+            if committed or isolation == UNCOMMITTED]
+        found = client.consume(topic, 0, len(wanted), isolation=isolation)
+        expect([(record.offset, record.value.decode()) for record in found], wanted, isolation)
 
 
 def overlapping(client, topic):

@@ -7,13 +7,14 @@ import random
 import re
 import time
 
+import pytest
+
+from tests.clients.suite.clients import SURVIVORS
 from tests.clients.python.protocol import Record
 from tests.clients.suite.report import BUSY_AT_ONCE, eventually, expect, say, side_by_side
-from tests.clients.suite.tools import DUMP_LOG, checked
+from tests.clients.suite.scenarios import COMPACTED, MIB
+from tests.clients.suite.tools import DUMP_LOG
 
-MIB = 1 << 20
-COMPACTED = {"cleanup_policy": "compact", "segment_bytes": str(MIB),
-             "min_cleanable_dirty_ratio": "0.01", "delete_retention_ms": "100"}
 KEYS, WRITTEN, VALUE_BYTES = 50, 700, 2_000  # more than a segment from each client
 CODECS = ("zstd", "none", "lz4", "gzip", "snappy")
 PATIENCE_S = 60
@@ -32,23 +33,15 @@ POLICIES = {
 # It has no idempotent producer, and ends at a batch without records, which compaction leaves of the
 # last of one.
 NOT_IF_IDEMPOTENT = ("kafka-go",)
-WRITE_S = int(os.environ.get("CLEANING_SECONDS", "30"))
 ROUND_S = 0.4  # between two requests to a topic: time-based retention keeps more of a faster writer
 PART = 200  # records of a request
 
 
-def run_all(report, broker, clients, helper, prefix, tools):
-    for producers in ("plain", "idempotent"):
-        report.test(f"cleaning/latest/{producers}", lambda: latest(
-            clients, helper, f"{prefix}-latest-{producers}", producers == "idempotent"))
-    report.test("cleaning/dump-log", lambda: dumped(broker, helper, tools, f"{prefix}-dumped"))
-    report.test("cleaning/flat", lambda: flat(broker, helper, f"{prefix}-flat"))
-
-
-def latest(clients, helper, topic, idempotent):
+@pytest.mark.parametrize("idempotent", [False, True], ids=["plain", "idempotent"])
+def test_latest(clients, helper, topic, idempotent):
     """Each writes in its own way; once the log is compacted, each reads the same keys and values."""
     helper.create(topic, **COMPACTED)
-    clients = [one for one in clients if not idempotent or one.name not in NOT_IF_IDEMPOTENT]
+    clients = [clients[one] for one in SURVIVORS if not idempotent or one not in NOT_IF_IDEMPOTENT]
     wanted = {}
     for number, client in enumerate(clients):
         records = keyed(random.Random(number), deletes=idempotent)
@@ -75,7 +68,7 @@ def reads_latest(client, topic, end, wanted):
     expect(values == wanted, True, f"{client.name} reads the latest values")
 
 
-def dumped(broker, helper, tools, topic):
+def test_dump_log(broker, helper, tools, topic):
     """Kafka's kafka-dump-log finds in a compacted segment the records that a client reads."""
     def first_segments():
         return set(broker.data.rglob("0" * 20 + "*.log"))
@@ -93,7 +86,7 @@ def dumped(broker, helper, tools, topic):
     files = [path for path in first_segments()
              if path.parent not in others and left[0].value in path.read_bytes()]
     smallest = min(files, key=lambda path: path.stat().st_size)
-    output = checked([*tools.java, DUMP_LOG, "--deep-iteration", "--files", str(smallest)])
+    output = tools.run_offline(DUMP_LOG, "--deep-iteration", "--files", str(smallest))
     expect("isvalid: false" in output or "invalid bytes" in output, False, "damage in the segment")
     offsets = [int(found) for found in re.findall(r"\| offset: (\d+)", output)]
     expect(offsets, [record.offset for record in left[:max(len(offsets), 1)]], "its offsets")
@@ -118,13 +111,14 @@ def read(client, topic, end):
     raise AssertionError(f"{client.name} does not reach offset {end - 1} of {topic}")
 
 
-def flat(broker, helper, prefix):
+@pytest.mark.parametrize("seconds", [30, pytest.param(600, marks=pytest.mark.soak)])
+def test_flat(broker, helper, name, seconds):
     """Topics of all policies are written to steadily; the disk holds what they keep."""
-    topics = [f"{prefix}-{name}" for name in POLICIES]
+    topics = [f"{name}-{policy}" for policy in POLICIES]
     for topic, configs in zip(topics, POLICIES.values()):
         helper.create(topic, **({"segment_bytes": str(MIB)} | configs))
     chance, written, used = random.Random(1), 0, []
-    rounds = int(WRITE_S / ROUND_S)
+    rounds = int(seconds / ROUND_S)
     for _ in range(rounds):
         due = time.monotonic() + ROUND_S
         records = [

@@ -4,29 +4,33 @@ import concurrent.futures
 import json
 import tempfile
 
-from tests.clients.suite.answers import UNKNOWN_TOPIC_OR_PARTITION, Asker
-from tests.clients.suite.cluster_tools import REASSIGN
+import pytest
+
+from tests.clients.suite.answers import UNKNOWN_TOPIC_OR_PARTITION
 from tests.clients.suite.members import Group, span
 from tests.clients.python.protocol import Record
 from tests.clients.suite.report import eventually, expect
 from tests.clients.suite.scenarios import make
-from tests.clients.suite.tools import contains
+from tests.clients.suite.tools import REASSIGN, contains
 
 LOG_DIRS = "org.apache.kafka.tools.LogDirsCommand"
 ALTER_REPLICA_LOG_DIRS, LOG_DIR_NOT_FOUND = 34, 57
 BROKER, PARTITIONS, RECORDS, MOVE_S = 1, 4, 20, 60
 OFFSETS = "__consumer_offsets"
-SETTINGS = (f"offsets.topic.num.partitions={PARTITIONS}",)
-NAMES = ANSWERS, MOVED = "directories/answers", "directories/reassign"
 
 
-def run_all(report, tools, clients, paths, prefix):
-    asker = Asker(clients["wire"], clients["helper"])
-    report.test(ANSWERS, lambda: answers(asker, paths, f"{prefix}-answers"))
-    report.test(MOVED, lambda: reassign(tools, clients, paths, f"{prefix}-moved"))
+@pytest.fixture(scope="module")
+def paths(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("directories")
+    return [str(directory / "logs"), str(directory / "more")]
 
 
-def answers(asker, paths, topic):
+@pytest.fixture(scope="module")
+def settings(paths):
+    return {"offsets.topic.num.partitions": PARTITIONS, "log.dirs": ",".join(paths)}
+
+
+def test_answers(asker, paths, topic):
     asker.made(topic)
     for version in (1, 2):
         for path, name, partitions, wanted in (
@@ -41,7 +45,7 @@ def answers(asker, paths, topic):
                    f"{name} {partitions} to {path}")
 
 
-def reassign(tools, clients, paths, topic):
+def test_reassign(tools, clients, paths, topic):
     """A topic and the offsets of its group move there and back, while both are written."""
     make(clients["helper"], topic, PARTITIONS)
     records = [Record(bytes(1_000), partition=partition)

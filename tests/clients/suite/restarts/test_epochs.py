@@ -8,6 +8,8 @@ offsets 0..9, 10..14, none, 15..19.
 import itertools
 import time
 
+import pytest
+
 from tests.clients.python.protocol import Record
 from tests.clients.suite.report import eventually, expect
 
@@ -19,10 +21,13 @@ END = sum(LIVES)
 TIME = (int(time.time()) - 3_600) * 1_000  # recent, so that retention keeps it
 
 
-class Epochs:
-    def __init__(self, broker, peer, prefix):
-        self.broker, self.peer, self.topic = broker, peer, f"{prefix}-epochs"
-        self.lives = []  # the epoch of each
+class TestEpochs:
+    @pytest.fixture(scope="class", autouse=True)
+    @classmethod
+    def filled(cls, broker, clients, prefix):
+        cls.broker, cls.peer, cls.topic = broker, clients["kafka-python"], f"{prefix}-epochs"
+        cls.lives = []  # the epoch of each
+        cls.id = cls().fill()
 
     def fill(self):
         self.peer.create(self.topic)
@@ -36,7 +41,7 @@ class Epochs:
                        for _ in range(count)]
             if records:
                 self.peer.produce(self.topic, records)
-        self.id = self.ask("Metadata", 12, topics=[{"name": self.topic}])["topics"][0]["topic_id"]
+        return self.ask("Metadata", 12, topics=[{"name": self.topic}])["topics"][0]["topic_id"]
 
     def await_leader(self):
         def led():
@@ -44,13 +49,6 @@ class Epochs:
             newer = found["leader_epoch"] > max(self.lives, default=-1)
             return newer and found["error_code"] == NONE
         eventually(led, True, "a leader in a new epoch")
-
-    def run_all(self, report):
-        report.test("epochs/fill", self.fill)
-        for test in (self.offset_for_leader_epoch, self.current_of_offset_for_leader_epoch,
-                     self.fetch_current, self.fetch_last, self.list_offsets,
-                     self.list_offsets_current, self.told_by_metadata, self.commits):
-            report.test(f"epochs/{test.__name__}", test)
 
     def ask(self, api, version, **fields):
         return self.peer.call("ask", api=api, version=version, fields=fields)
@@ -71,7 +69,7 @@ class Epochs:
         told = answer["topics"][0]["partitions"][0]
         return told["error_code"], told["leader_epoch"], told["end_offset"]
 
-    def offset_for_leader_epoch(self):
+    def test_offset_for_leader_epoch(self):
         first, second, third, last = self.lives
         ends = {
             -2: (-2, 0), -1: (-1, -1), first: (first, 10), second - 1: (first, 10),
@@ -79,7 +77,7 @@ class Epochs:
         for version, (epoch, end) in itertools.product((2, 3, 4), ends.items()):
             expect(self.end_of(version, -1, epoch), (NONE, *end), f"v{version}, epoch {epoch}")
 
-    def current_of_offset_for_leader_epoch(self):
+    def test_current_of_offset_for_leader_epoch(self):
         for version, (current, code) in itertools.product((2, 3, 4), self.currents().items()):
             told = (NONE, self.lives[0], 10) if code == NONE else (code, -1, -1)
             found = self.end_of(version, current, self.lives[0])
@@ -93,7 +91,7 @@ class Epochs:
         topics = [{"topic": self.topic, "topic_id": self.id, "partitions": [asked]}]
         return self.ask("Fetch", version, max_bytes=1 << 20, session_epoch=-1, topics=topics)
 
-    def fetch_current(self):
+    def test_fetch_current(self):
         for version, (current, code) in itertools.product(range(4, 19), self.currents().items()):
             knows = version >= 9 and current >= 0
             code = code if knows else NONE
@@ -106,9 +104,9 @@ class Epochs:
             expect((leader["leader_id"], leader["leader_epoch"]),
                    (1, self.lives[-1]) if corrected else (-1, -1), f"leader, {what}")
             nodes = [(node["node_id"], node["port"]) for node in answer["node_endpoints"] or []]
-            expect(nodes, [(1, self.broker.address[1])] if corrected else [], f"nodes, {what}")
+            expect(nodes, [(1, self.broker.port)] if corrected else [], f"nodes, {what}")
 
-    def fetch_last(self):
+    def test_fetch_last(self):
         first, second, third, last = self.lives
         rows = {
             (END, last): None, (15, second): None, (10, first): None, (5, first): None,
@@ -143,24 +141,24 @@ class Epochs:
             -3: (7, END - 1, last), -4: (8, 0, first), -5: (9, -1, -1), -6: (11, -1, -1)}
         return {time: told for time, (since, *told) in known.items() if version >= since}
 
-    def list_offsets(self):
+    def test_list_offsets(self):
         for version in range(1, 12):
             for time, (offset, epoch) in self.times(version).items():
                 told = (NONE, offset, epoch if version >= 4 else -1)
                 expect(self.offset(version, time), told, f"v{version}, time {time}")
 
-    def list_offsets_current(self):
+    def test_list_offsets_current(self):
         for version, (current, code) in itertools.product(range(4, 12), self.currents().items()):
             for time in self.times(version):
                 found = self.offset(version, time, current)[0]
                 expect(found, code, f"v{version}, time {time}, current {current}")
 
-    def told_by_metadata(self):
+    def test_told_by_metadata(self):
         for version in range(14):
             told = self.lives[-1] if version >= 7 else -1
             expect(self.metadata(version)["leader_epoch"], told, f"v{version}")
 
-    def commits(self):
+    def test_commits(self):
         """The epoch of a committed offset is the client's affair."""
         now, group = self.lives[-1], f"{self.topic}-group"
         self.find_coordinator(group)

@@ -3,10 +3,11 @@
 import json
 import subprocess
 
-from tests.clients.suite.broker import HERE
-from tests.clients.suite.tools import JVM, checked
+from tests.clients.suite.clients import HERE
+from tests.clients.suite.tools import checked, java
+from tests.cluster.nodes import NEWEST_KAFKA
+from tests.cluster.single import install_kafka
 
-NAME = "settings/all-of-kafka"
 WITHOUT_DEFAULT = {"node.id": "1", "process.roles": "broker", "log.dirs": "data"}
 # Dynamic in Kafka, but in effect here only from the start (docs/reference/administration.md).
 NOT_LIVE = {"listeners", "listener.security.protocol.map"}
@@ -15,11 +16,12 @@ SECURITY = ("ssl.", "sasl.", "principal.builder.class")
 STORES = ("ssl.keystore.", "ssl.key.password", "ssl.truststore.")
 
 
-def all_of_kafka(binary, directory):
-    java = [*JVM, "-cp", f"{HERE}/.cache/reference-java:{HERE}/.cache/reference-jars/*"]
-    kafkas = [line.split(" ", 2) for line in checked([*java, "SettingNames"]).splitlines()]
+def test_all_of_kafka(binary, tmp_path):
+    install_kafka(NEWEST_KAFKA)
+    names = checked([*java(NEWEST_KAFKA), "SettingNames"])
+    kafkas = [line.split(" ", 2) for line in names.splitlines()]
     assert len(kafkas) > 300, kafkas
-    file = directory / "defaults.properties"
+    file = tmp_path / "defaults.properties"
     file.write_text("".join(f"{name}={WITHOUT_DEFAULT.get(name, value)}\n"
                             for kind, name, value in kafkas if kind in ("static", "dynamic")))
     check = [binary, "config", "check", "--strict", "-o", "json", file]

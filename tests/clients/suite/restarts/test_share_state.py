@@ -1,20 +1,26 @@
 """The share coordinator, by single requests: its states outlive pruning and kill -9, and go with
 their topic."""
 
+import pytest
 
 from tests.clients.differential.connection import Connection, until
 from tests.clients.suite.report import expect
 
-NAME = "share-state/pruned-and-killed"
-SETTINGS = ("share.coordinator.state.topic.num.partitions=1",
-            "share.coordinator.snapshot.update.records.per.snapshot=10",
-            "share.coordinator.state.topic.prune.interval.ms=200",
-            "share.coordinator.cold.partition.snapshot.interval.ms=200")
 STATE_TOPIC = "__share_group_state"
 SHARE, EARLIEST, LATEST = 2, -2, -1
 ACKNOWLEDGED = 2
 INVALID_REQUEST, FENCED_LEADER_EPOCH = 42, 74
 WRITES = 100
+
+pytestmark = pytest.mark.skipif("config.getoption('reference')", reason="Corelog only")
+
+
+@pytest.fixture(scope="module")
+def settings():
+    return {"share.coordinator.state.topic.num.partitions": 1,
+            "share.coordinator.snapshot.update.records.per.snapshot": 10,
+            "share.coordinator.state.topic.prune.interval.ms": 200,
+            "share.coordinator.cold.partition.snapshot.interval.ms": 200}
 
 
 def accepted(offset):
@@ -22,9 +28,9 @@ def accepted(offset):
              "DeliveryCount": 1}]
 
 
-def pruned_and_killed(broker):
+def test_pruned_and_killed(broker):
     """Partition 0 is busy. Partition 1 is cold, so only a new snapshot lets the log start move."""
-    connection = Connection(broker.address)
+    connection = Connection((broker.host, broker.port))
     created = connection.send("CreateTopics", 7, timeoutMs=30_000, Topics=[
         {"Name": "share-state", "NumPartitions": 2, "ReplicationFactor": 1}])
     topic = created["Topics"][0]["TopicId"]
@@ -53,7 +59,7 @@ def pruned_and_killed(broker):
     until(lambda: offset(EARLIEST) >= WRITES, "the log is pruned")
     broker.kill()
     broker.start()
-    connection = Connection(broker.address)
+    connection = Connection((broker.host, broker.port))
     for index, start in ((1, 0), (0, 2 * WRITES - 2)):
         fenced = ask("ReadShareGroupState", 0, index, LeaderEpoch=2)
         expect(fenced["ErrorCode"], FENCED_LEADER_EPOCH, "an earlier leader")

@@ -3,6 +3,8 @@
 import re
 import urllib.request
 
+import pytest
+
 from tests.cluster.logs import logged
 from tests.clients.suite.members import Group
 from tests.clients.suite.report import eventually, expect
@@ -10,13 +12,18 @@ from tests.clients.suite.scenarios import make
 from tests.clients.suite.tools import contains
 
 CLIENT_METRICS = "org.apache.kafka.tools.ClientMetricsCommand"
-NAME = "telemetry/java-and-librdkafka"
-SETTING = "http.listener=127.0.0.1:0"
 WANTED = "org.apache.kafka.consumer.coordinator.,org.apache.kafka.consumer.connection."
 PARTITIONS, WAIT_S = 3, 60
 
+pytestmark = pytest.mark.skipif("config.getoption('reference')", reason="Corelog only")
 
-def pushed(broker, tools, clients, topic):
+
+@pytest.fixture(scope="module")
+def settings():
+    return {"http.listener": "127.0.0.1:0"}
+
+
+def test_pushed(broker, tools, clients, topic):
     url = re.findall(r"metrics and health are at (\S+)", logged(broker.log))[-1] + "/metrics"
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     one, other = Group(f"{topic}-a", "classic"), Group(f"{topic}-b", "classic")
