@@ -143,11 +143,12 @@ def expect_records(found, sent, first=0):
 
 def eventually(call, wanted, what, wait_s=60):
     """Metadata may trail an admin request: asks until the answer is `wanted`."""
-    deadline = time.monotonic() + wait_s
+    started = time.monotonic()
     while (found := call()) != wanted:
-        if time.monotonic() > deadline:
+        if (waited := time.monotonic() - started) > wait_s:
             expect(found, wanted, what)
-        time.sleep(0.05)
+        # Many calls start a process, so a long wait asks less often.
+        time.sleep(min(max(0.05, waited / 10), 0.3))
 
 
 def short(value):
