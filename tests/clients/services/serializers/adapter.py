@@ -28,7 +28,9 @@ def message_class(name):
 
 
 def connect(url, login):
-    return schema_registry.SchemaRegistryClient({"url": url, "basic.auth.user.info": login})
+    # The registry has no TLS, and each new client would otherwise load every public authority.
+    settings = {"url": url, "basic.auth.user.info": login, "ssl.ca.location": False}
+    return schema_registry.SchemaRegistryClient(settings)
 
 
 class Adapter:
