@@ -2,6 +2,7 @@
 
 import os
 import signal
+import uuid
 from pathlib import Path
 
 import pytest
@@ -30,6 +31,16 @@ def pytest_addoption(parser):
     console.addoption("--screenshots", metavar="DIR", type=os.path.abspath, help="save pictures")
     console.addoption("--traffic", metavar="SECONDS", type=int, default=30,
                       help="before the shop's pictures")
+    cluster = parser.getgroup("cluster", "clusters under faults; see tests/cluster/README.md")
+    # All workers must collect the same tests, so they share the default.
+    run_id = os.environ.get("PYTEST_XDIST_TESTRUNUID", uuid.uuid4().hex)
+    cluster.addoption("--seed", type=int, default=int(run_id[:8], 16),
+                      help="repeat the order and the variants of the faults")
+    cluster.addoption("--rounds", type=int, default=1, help="of faults, and of power cuts")
+    cluster.addoption("--long", action="store_true",
+                      help="pauses of 20 s, a Java worker in queues, and a judged throttle")
+    cluster.addoption("--move-mb", type=int, help="MB to reassign: 12, or 5000 with --long")
+    cluster.addoption("--churn-minutes", type=float, default=60)
 
 
 def pytest_configure(config):

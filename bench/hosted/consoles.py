@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.cluster.admin import GROUP, ask, connect, require, until
-from tests.cluster.scenarios import produce
+from tests.cluster.records import produce
 
 from .servers import HOST, TIMEOUT_S, Corelog
 

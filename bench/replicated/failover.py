@@ -12,11 +12,10 @@ from dataclasses import dataclass
 
 from tests.cluster import replicas
 from tests.cluster.admin import Admin, NotYet, ask, connect, partitions, require, until
-from tests.cluster.faults import link
-from tests.cluster.half_broken import blocked_port
+from tests.cluster.faults import blocked_port, link
 from tests.cluster.launch import Cluster
 from tests.cluster.nodes import Node
-from tests.cluster.scenarios import produce
+from tests.cluster.records import produce
 
 TOPIC = "failover"
 # Each node leads the partition of its id less one.

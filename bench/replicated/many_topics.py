@@ -6,10 +6,9 @@ import time
 from collections.abc import Sequence
 from functools import partial
 
-from tests.cluster.admin import TOPIC_ALREADY_EXISTS, ask, connect, require, until
+from tests.cluster.admin import TOPIC_ALREADY_EXISTS, ask, await_leaders, connect, require, until
 from tests.cluster.launch import Cluster
-from tests.cluster.scale import await_leaders
-from tests.cluster.scenarios import produce
+from tests.cluster.records import produce
 
 from .usage import Meter, resident_mib
 

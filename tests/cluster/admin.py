@@ -16,7 +16,7 @@ from tests.clients.python.raw import built
 
 from .checks import Anomaly
 from .launch import Cluster
-from .nodes import JavaBroker, Node
+from .nodes import JavaBroker, Node, scrape
 
 T = TypeVar("T")
 
@@ -318,3 +318,20 @@ class Admin:
                 require(len(listed) == len(acls), f"{node} has the ACLs {listed}")
 
         until(attempt)
+
+
+def total(node: Node, metric: str) -> float:
+    values = [value for name, value in scrape(node).items() if name.split("{")[0] == metric]
+    assert values, f"{node} has no {metric}"
+    return sum(values)
+
+
+def await_leaders(nodes: list[Node], count: int, under_replicated: int) -> None:
+    """Asks for metrics, since decoding the Metadata response would take most of the processor."""
+    def attempt() -> None:
+        for metric, expected in (("leadercount", count),
+                                 ("underreplicatedpartitions", under_replicated)):
+            found = sum(total(node, f"kafka_server_replicamanager_{metric}") for node in nodes)
+            require(found == expected, f"{metric} is {found}, not {expected}")
+
+    until(attempt, 5 * PATIENCE_S, pause_s=1)

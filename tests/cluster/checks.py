@@ -1,4 +1,4 @@
-"""The checkers: pure functions that raise AssertionError. selftest.py plants a fault for each."""
+"""The checkers: pure functions that raise AssertionError. test_checks.py plants their faults."""
 
 import enum
 import graphlib

@@ -234,7 +234,7 @@ def applicable(arrangement: str) -> list[tuple[str, str]]:
 
 def inflict(fault: str, target: str, stage: Stage) -> None:
     if (fault, target) == ("wipe", "controller") and len(stage.cluster.controllers) < 3:
-        raise Unsupported("a controller's wiped disk needs --controllers 3")
+        raise Unsupported("a controller's wiped disk needs three controllers")
     time.sleep(stage.chance.random())
     node = TARGETS[target](stage)
     stage.note(f"{fault}: {node}")
@@ -246,6 +246,6 @@ def inflict(fault: str, target: str, stage: Stage) -> None:
     FAULTS[fault](stage, node)
 
 
-def run(stage: Stage, pairs: Iterable[tuple[str, str]]) -> None:
-    for fault, target in pairs:
-        stage.test(f"{fault}/{target}", functools.partial(inflict, fault, target))
+def blocked_port(nodes: list[Node], node: Node) -> list[Link]:
+    link(node).cut(hosts(nodes, node), f"tcp dport {node.port}", None)
+    return [link(node)]

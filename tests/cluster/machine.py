@@ -1,19 +1,23 @@
-"""A network namespace and a small disk for each node, visible to this process tree only."""
+"""A network namespace and a small disk for each node, visible only to the test that made them."""
 
 import contextlib
+import ctypes
 import itertools
 import os
 import shutil
 import subprocess
-import sys
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from tests.clients.python.protocol import Unsupported
 
-PRIVATE = "CLUSTER_TESTS_PRIVATE_NAMESPACES"
-UNSHARE = ["unshare", "--net", "--mount", "--propagation", "private"]
+from .processes import own_parent
+
+NAMESPACES = Path("/proc/thread-self/ns")
+CLONE_FS, CLONE_NEWNS, CLONE_NEWNET = 0x200, 0x2_0000, 0x4000_0000
+# The network namespaces of `private_namespaces`.
+PRIVATE: set[str] = set()
 BRIDGE = "cluster"
 # A documentation range (RFC 5737). The namespace has no route to any other network.
 CLIENT_HOST = "192.0.2.1"
@@ -33,22 +37,52 @@ def run(*command: str | Path, stdin: str | None = None) -> None:
         raise Unsupported(f"{' '.join(map(str, command))}: {done.stderr.strip()}")
 
 
-def enter_private_namespaces() -> None:
-    """Executes this program again with its own mounts and network, if the machine allows it."""
-    if PRIVATE in os.environ:
-        run("ip", "link", "set", "lo", "up")
-        with contextlib.suppress(Unsupported):  # each Link reports the missing bridge
-            run("ip", "link", "add", BRIDGE, "address", "02:00:00:00:00:01", "type", "bridge")
-            run("ip", "address", "add", f"{CLIENT_HOST}/24", "dev", BRIDGE)
-            run("ip", "link", "set", BRIDGE, "up")
-        return
-    with contextlib.suppress(Unsupported):
-        run(*UNSHARE, "ip", "link", "set", "lo", "up")
-        os.execvpe(UNSHARE[0], [*UNSHARE, *sys.orig_argv], os.environ | {PRIVATE: "1"})
+def call_libc(name: str, *arguments: int) -> None:
+    if getattr(ctypes.CDLL(None, use_errno=True), name)(*arguments) != 0:
+        raise OSError(ctypes.get_errno(), f"{name}: {os.strerror(ctypes.get_errno())}")
+
+
+def network() -> str:
+    return os.readlink(NAMESPACES / "net")
+
+
+@contextlib.contextmanager
+def private_namespaces() -> Iterator[None]:
+    """Own mounts and an own network for this thread and all that it starts, if that is allowed."""
+    try:
+        # The way in, and the right to come back.
+        run("nsenter", f"--net={NAMESPACES}/net", f"--mount={NAMESPACES}/mnt",
+            "unshare", "--net", "--mount", "ip", "link", "set", "lo", "up")
+        is_allowed = True
+    except Unsupported:
+        is_allowed = False
+    with contextlib.ExitStack() as stack:
+        if is_allowed:
+            former = [stack.enter_context(open(NAMESPACES / kind)) for kind in ("net", "mnt")]
+            call_libc("unshare", CLONE_NEWNET | CLONE_NEWNS)
+            stack.callback(return_to, [file.fileno() for file in former], os.getcwd())
+            run("mount", "--make-rprivate", "/")
+            PRIVATE.add(network())
+            stack.callback(PRIVATE.remove, network())
+            run("ip", "link", "set", "lo", "up")
+            with contextlib.suppress(Unsupported):  # each Link reports the missing bridge
+                run("ip", "link", "add", BRIDGE, "address", "02:00:00:00:00:01", "type", "bridge")
+                run("ip", "address", "add", f"{CLIENT_HOST}/24", "dev", BRIDGE)
+                run("ip", "link", "set", BRIDGE, "up")
+        with own_parent():
+            yield
+
+
+def return_to(namespaces: list[int], directory: str) -> None:
+    # A thread that shares its working directory with others cannot change its mounts.
+    call_libc("unshare", CLONE_FS)
+    for descriptor in namespaces:
+        call_libc("setns", descriptor, 0)
+    os.chdir(directory)
 
 
 def need_private_namespaces() -> None:
-    if PRIVATE not in os.environ:
+    if network() not in PRIVATE:
         raise Unsupported("needs root, unshare(1) and ip(8)")
 
 

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # The machines of the manual, and the steps that its `<!-- test: -->` comments call.
-# manual.py runs it in private namespaces: manual.sh BINARY STEPS
+# test_manual.py runs it in private namespaces: manual.sh BINARY STEPS
 # shellcheck disable=SC2317 # the steps call the functions
 set -aeuo pipefail
-[ $$ = 1 ] || { echo "run scripts/cluster manual: this script needs its namespaces" >&2; exit 2; }
+[ $$ = 1 ] || { echo "run test_manual.py: this script needs its namespaces" >&2; exit 2; }
 
 # on HOST COMMANDS
 on() {

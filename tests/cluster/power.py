@@ -1,11 +1,10 @@
-"""Power cuts of three combined nodes at one instant: their directories are on one recorded disk.
+"""A cluster whose directories are on one recorded disk, which can lose its power.
 
 The disk works as that of tests/crash/power.rs. `qemu-storage-daemon` records each write and flush
 under a real ext4. After a cut the disk has all flushed writes, and the others whole, torn or not.
 """
 
 import contextlib
-import functools
 import os
 import random
 import shutil
@@ -14,22 +13,16 @@ import struct
 import subprocess
 import time
 import uuid
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from tests.clients.python.protocol import Unsupported
-from tests.clients.suite.report import Report
 
-from . import checks, machine
+from . import machine
 from .admin import require, until
-from .client import LEDGER
-from .launch import ARRANGEMENTS, Cluster
+from .launch import Cluster
 from .nodes import Node
-from .operating import corelog
 from .processes import spawn
-from .stage import Options, Stage
-from .voters import recovering_cleanly
-from .workload import Ledger
 
 DISK_BYTES = 8 << 30
 SECTOR = 512
@@ -42,14 +35,7 @@ RECORDER = [
     "--blockdev", "driver=file,node-name=log,filename=writes.log,cache.no-flush=on",
     "--blockdev", "driver=blklogwrites,node-name=disk,file=cached,log=log,log-sector-size=512",
     "--export", "type=fuse,id=e,node-name=disk,mountpoint=export,writable=on"]
-# Long enough for a response that is given too early to reach its client.
-PAUSE_S = 0.1
-LOAD_S = (0.2, 1.5)
-# So that writes are in flight at most cuts.
-BUSY_PAUSE_S = 0.005
 BOOT_ID = "/proc/sys/kernel/random/boot_id"
-# So that some cuts meet a snapshot of the quorum or of a broker.
-SNAPSHOTS = {"metadata.log.max.record.bytes.between.snapshots": 16 << 10}
 FREEZE_TRIES = 200
 
 # A position on the disk, and the bytes for it.
@@ -200,78 +186,3 @@ class PoweredCluster(Cluster):
 
 class FolderCluster(PoweredCluster):
     is_shared = True
-
-
-def cut_power(stage: Stage) -> None:
-    """One round. Nobody acts after the cut but to start the nodes."""
-    cluster, workload = stage.cluster, stage.workload
-    assert isinstance(cluster, PoweredCluster) and cluster.disk is not None
-    stage.loss = checks.LATE_SYNC_LOSS
-    with recovering_cleanly(stage):
-        workload.ledger.pause_s = BUSY_PAUSE_S
-        time.sleep(stage.chance.uniform(*LOAD_S))
-        cluster.disk.freeze(stage.chance)
-        time.sleep(PAUSE_S)
-        cluster.disk.cut(cluster.nodes)
-        workload.ledger.pause_s = Ledger.pause_s
-        unflushed = cluster.disk.restore(stage.chance)
-        stage.note(f"the power is back; {unflushed} writes were not flushed")
-        cluster.reboot()
-        cluster.start_all(cluster.nodes)
-        workload.check_metadata()
-        stage.admin.settle()
-        workload.check()
-    workload.await_progress()
-    stage.check_logs()
-
-
-def late_syncs(stage: Stage) -> str:
-    """The disk confirms flushes that it has not done. Topic changes stop, to leave one loss."""
-    cluster, changes = stage.cluster, stage.workload.changes
-    assert isinstance(cluster, PoweredCluster) and cluster.disk is not None and changes is not None
-    changes.over.set()
-    changes.join()
-    cluster.disk.lies_from = len(cluster.disk.entries())
-    stage.workload.ledger.await_progress()
-    return checks.LATE_SYNC_LOSS
-
-
-def write_caching(stage: Stage) -> str:
-    """After a crash, a broker with such a topic cannot claim to have all its records."""
-    corelog(stage, f"topic alter {LEDGER} --config write.caching=true")
-    stage.workload.await_progress()
-    return checks.UNCLEAN_ELECTIONS
-
-
-def fail(plant: Callable[[Stage], str], stage: Stage) -> None:
-    """A round must find the anomaly that `plant` returns."""
-    expected = plant(stage)
-    try:
-        cut_power(stage)
-    except checks.Anomaly as anomaly:
-        if anomaly.after(stage.loss).name != expected:
-            raise
-        stage.note(f"as planted: {anomaly}")
-        stage.close(keeps_files=stage.options.keeps_files)
-    else:
-        raise AssertionError(f"the round has not found {expected}")
-
-
-def powered(report: Report, options: Options, name: str, is_light: bool,
-            make: type[Cluster] = PoweredCluster) -> Stage:
-    return Stage(report, options, name, is_light=is_light, make=make, is_isolated=False,
-                 controller_settings=SNAPSHOTS, **ARRANGEMENTS["combined"])
-
-
-def run(report: Report, options: Options, rounds: int, is_shared: bool = False) -> None:
-    name, make = ("power/folder", FolderCluster) if is_shared else ("power", PoweredCluster)
-    with powered(report, options, name, is_light=not options.is_long, make=make) as stage:
-        for number in range(1, rounds + 1):
-            stage.test(f"round-{number}", cut_power, is_checked=False)
-
-
-def run_planted(report: Report, options: Options) -> None:
-    with powered(report, options, "power/planted", is_light=True) as stage:
-        for plant in (late_syncs, write_caching):
-            stage.test(plant.__name__.replace("_", "-"), functools.partial(fail, plant),
-                       is_checked=False)

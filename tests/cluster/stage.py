@@ -5,14 +5,14 @@ import random
 import shutil
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from tests.clients.python.protocol import Unsupported
-from tests.clients.suite.report import Report, say
-from tests.cluster.logs import logged
+from tests.clients.suite.report import say
+from tests.cluster.logs import last_lines, logged
 
 from . import checks
 from .admin import Admin
@@ -39,11 +39,8 @@ class Options:
     binary: Path
     directory: Path
     seed: int
-    controllers: int
-    per_tick: int
     is_long: bool
     keeps_files: bool
-    move_bytes: int
 
 
 class Stage:
@@ -57,63 +54,50 @@ class Stage:
     workload: Workload
     watch: StatusWatch
 
-    def __init__(self, report: Report, options: Options, name: str, *, is_loaded: bool = True,
+    def __init__(self, options: Options, name: str, *, is_loaded: bool = True,
                  is_light: bool = False, make: Callable[..., Cluster] = Cluster,
                  **arguments: Any) -> None:
-        self.report, self.options, self.name, self.is_loaded = report, options, name, is_loaded
+        self.options, self.name, self.is_loaded = options, name, is_loaded
         self.is_light, self.make = is_light, make
         # The name of a loss in the current test, if that provokes a cause of it.
         self.loss: str | None = None
-        self.arguments = {
-            "controllers": options.controllers, "settings": SETTINGS, "is_isolated": True,
-        } | arguments
+        self.arguments = {"settings": SETTINGS, "is_isolated": True} | arguments
         self.running: contextlib.ExitStack | None = None
         self.chance = random.Random()
         self.expected: dict[Node, list[str]] = {}
         self.checked: dict[Node, int] = {}
 
-    def __enter__(self) -> "Stage":
-        return self
-
-    def __exit__(self, kind: object, *_: object) -> None:
-        if self.running is not None and kind is None:
-            self.run(f"{self.name}/final-checks", type(self).finish)
-        self.close(keeps_files=self.options.keeps_files)
-
-    def test(self, name: str, body: Callable[["Stage"], None], is_checked: bool = True) -> None:
-        """Runs `body`. If `is_checked`, the cluster must then recover and pass all checks."""
-        def watched(stage: Stage) -> None:
-            with StatusWatch(stage.cluster, stage.note) as stage.watch:
-                body(stage)
-                stage.watch.causes = None
+    @contextlib.contextmanager
+    def testing(self, name: str, is_checked: bool) -> Iterator[None]:
+        """Surrounds a test. If `is_checked`, the cluster must then recover and pass all checks."""
+        with self.explaining(name):
+            if self.running is None:
+                self.open()
+            self.chance.seed(f"{self.options.seed} {name}")
+            self.note(name)
+            with StatusWatch(self.cluster, self.note) as self.watch:
+                yield
+                self.watch.causes = None
                 if is_checked:
-                    stage.check()
+                    self.check()
 
-        if self.report.wants(f"{self.name}/{name}"):
-            self.run(f"{self.name}/{name}", watched)
-
-    def run(self, name: str, body: Callable[["Stage"], None]) -> None:
-        def attempt() -> None:
-            try:
-                if self.running is None:
-                    self.open()
-                self.chance.seed(f"{self.options.seed} {name}")
-                self.note(name)
-                self.loss = None
-                body(self)
-            except Unsupported:
-                raise
-            except Exception as failure:
-                panics = self.explain(name)
-                self.close(keeps_files=True)
-                checks.expect(not panics, checks.CRASHES, " ".join(panics))
-                if isinstance(failure, checks.Anomaly):
-                    raise failure.after(self.loss) from None
-                raise
-
-        everything = Report("")
-        everything.counts = self.report.counts
-        everything.test(name, attempt)
+    @contextlib.contextmanager
+    def explaining(self, name: str) -> Iterator[None]:
+        """A failure ends the cluster, and is named after a panic or the provoked loss."""
+        self.loss, was_running = None, self.running is not None
+        try:
+            yield
+        except Unsupported:
+            if not was_running:
+                self.close()
+            raise
+        except Exception as failure:
+            panics = self.explain(name) if self.running else []
+            self.close(keeps_files=True)
+            checks.expect(not panics, checks.CRASHES, " ".join(panics))
+            if isinstance(failure, checks.Anomaly):
+                raise failure.after(self.loss).with_traceback(failure.__traceback__) from None
+            raise
 
     def open(self) -> None:
         self.options.directory.mkdir(parents=True, exist_ok=True)
@@ -126,7 +110,7 @@ class Stage:
         if self.cluster.security:
             self.admin.grant(CLIENT)
         if self.is_loaded:
-            self.workload = Workload(self.admin, self.options.per_tick, self.is_light)
+            self.workload = Workload(self.admin, self.is_light)
             self.running.callback(self.workload.close)
             self.workload.start()
 
@@ -178,13 +162,15 @@ class Stage:
 
     def explain(self, name: str) -> list[str]:
         """Returns the panics in the logs."""
-        say(f"{name}: seed {self.options.seed}, logs and data in {self.cluster.directory}")
+        say(f"{name}: --seed {self.options.seed}, logs and data in {self.cluster.directory}")
+        for log in sorted(self.cluster.directory.glob("*.log")):
+            say(last_lines(log))
         return [f"{node}: {line}" for node in self.cluster.nodes if node.log.exists()
                 for line in logged(node.log).splitlines() if "panicked" in line]
 
-    def close(self, keeps_files: bool) -> None:
+    def close(self, keeps_files: bool = False) -> None:
         if self.running is not None:
             self.running.close()
             self.running = None
-            if not keeps_files:
+            if not (keeps_files or self.options.keeps_files):
                 shutil.rmtree(self.cluster.directory)

@@ -2,10 +2,11 @@
 
 import functools
 import math
+import re
 from collections.abc import Callable
 from pathlib import Path
 
-from tests.clients.suite.report import Report
+import pytest
 
 from . import checks
 from .checks import (
@@ -167,7 +168,7 @@ CASES: list[tuple[str, Callable[[], None], str | None]] = [
     ("confirmed", lambda: check_redeliveries("q", [DELIVERY], {(0, 5): 3.0}), None),
     ("redelivered", lambda: check_redeliveries("q", [DELIVERY], {(0, 5): 1.0}), checks.REDELIVERED),
     ("finished", lambda: check_finished("q", [[(5, 0), (-1, 1)]], {(0, 0), (0, 1)}), None),
-    ("skipped", lambda: check_finished("q", [[(4, 0), (5, 1)]], {(0, 1), (1, 0)}), checks.SKIPPED),
+    ("missed", lambda: check_finished("q", [[(4, 0), (5, 1)]], {(0, 1), (1, 0)}), checks.SKIPPED),
     ("short-failure", lambda: explained("", ""), None),
     ("named-cause", lambda: explained("", "", "disk_full", "", ""), None),
     ("any-cause", lambda: explained("", "", "offline", cause=None), None),
@@ -183,20 +184,19 @@ CASES: list[tuple[str, Callable[[], None], str | None]] = [
 ]
 
 
-def check_cases() -> None:
-    for name, check, expected in CASES:
-        try:
+@pytest.mark.parametrize("check, expected",
+                         [pytest.param(*one[1:], id=one[0]) for one in CASES])
+def test_checker(check: Callable[[], None], expected: str | None) -> None:
+    if expected is None:
+        check()
+    else:
+        with pytest.raises(AssertionError, match=f"^{re.escape(expected)}"):
             check()
-        except AssertionError as fault:
-            assert expected is not None and str(fault).startswith(expected), f"{name}: {fault}"
-        else:
-            assert expected is None, f"{name} was not detected"
+
+
+def test_each_anomaly_is_planted_and_listed() -> None:
     readme = Path(__file__).with_name("README.md").read_text()
     for constant, anomaly in vars(checks).items():
         if constant.isupper() and isinstance(anomaly, str):
             assert any(anomaly == case[2] for case in CASES), f"no case plants {anomaly}"
             assert f"| {anomaly} |" in readme, f"README.md does not list {anomaly}"
-
-
-def run(report: Report) -> None:
-    report.test("checkers/planted-faults", check_cases)

@@ -5,6 +5,7 @@ bounds after the first half of the run.
 """
 
 import contextlib
+import functools
 import logging
 import os
 import re
@@ -13,16 +14,18 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import pytest
 from confluent_kafka import AcknowledgeType, Consumer, Producer, ShareConsumer
 
-from tests.clients.suite.report import Report, say, side_by_side
+from tests.clients.suite.report import say, side_by_side
 
 from .admin import PATIENCE_S, Admin, ask, connect, require, until
 from .growing import SingleNode
-from .launch import ARRANGEMENTS, Cluster
+from .launch import ARRANGEMENTS
 from .nodes import Node, scrape
+from .plans import staged
 from .queues import GROUP_RESOURCE
-from .stage import Options, Stage
+from .stage import Stage
 
 LASTING = "lasting"
 PARTITIONS, RECORDS, CONNECTIONS = 3, 12, 10
@@ -54,6 +57,12 @@ SETTINGS = {
     "group.share.min.heartbeat.interval.ms": 200,
     "group.share.heartbeat.interval.ms": 200,
 }
+
+# The least time of a round.
+ROUND_S = 1.5
+
+churning = functools.partial(staged, is_checked=False, is_loaded=False, is_isolated=False,
+                             settings=SETTINGS, **ARRANGEMENTS["combined"])
 
 
 class Sample(NamedTuple):
@@ -210,14 +219,14 @@ def read_all(group: str, topic: str, poll: Callable[[], list[Any]]) -> None:
     until(attempt, pause_s=0)
 
 
-def level_off(stage: Stage, minutes: float, round_s: float) -> None:
+def level_off(stage: Stage, minutes: float) -> None:
     churn, nodes = Churn(stage.admin), stage.admin.running()
     periods: dict[Node, list[Sample]] = {node: [] for node in nodes}
     began = time.monotonic()
     for period in range(1, PERIODS + 1):
         minute, taken = minutes * period / PERIODS, []
         while not taken or time.monotonic() < began + 60 * minute:
-            due = time.monotonic() + round_s
+            due = time.monotonic() + ROUND_S
             churn.play_round()
             time.sleep(max(0, due - time.monotonic()))
             taken.append([sample(node) for node in nodes])
@@ -229,10 +238,11 @@ def level_off(stage: Stage, minutes: float, round_s: float) -> None:
     assert not found, "; ".join(found)
 
 
-def run(report: Report, options: Options, minutes: float, round_s: float) -> None:
-    def play(name: str, make: type[Cluster]) -> None:
-        with Stage(report, options, f"churn/{name}", is_loaded=False, is_isolated=False, make=make,
-                   settings=SETTINGS, **ARRANGEMENTS["combined"]) as stage:
-            stage.test("levels-off", lambda _: level_off(stage, minutes, round_s), is_checked=False)
+@churning("churn-single", make=SingleNode)
+def test_single_node(stage: Stage, pytestconfig: pytest.Config) -> None:
+    level_off(stage, pytestconfig.getoption("churn_minutes"))
 
-    side_by_side([lambda: play("single-node", SingleNode), lambda: play("cluster", Cluster)])
+
+@churning("churn")
+def test_cluster(stage: Stage, pytestconfig: pytest.Config) -> None:
+    level_off(stage, pytestconfig.getoption("churn_minutes"))

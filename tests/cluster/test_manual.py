@@ -1,21 +1,21 @@
 """Runs the shell blocks of the README and the guides, and checks the links of all pages."""
 
 import contextlib
-import functools
 import os
 import re
 import shlex
-import shutil
 import subprocess
-import tempfile
 import textwrap
 from pathlib import Path
 
-from tests.clients.suite.report import Report, expect, say, side_by_side
+import pytest
+
+from tests.clients.suite.report import expect
 from tests.cluster.logs import last_lines
 
-from .machine import Link, need_private_namespaces
-from .stage import Options
+from . import install
+from .machine import Link, private_namespaces
+from .processes import spawn
 
 ROOT = Path(__file__).resolve().parents[2]
 GUIDES = [ROOT / "README.md", *sorted((ROOT / "docs").glob("[a-z]*.md"))]
@@ -45,7 +45,7 @@ def sources() -> list[Path]:
     return [file for file in found if file.is_file() and not file.is_symlink()]
 
 
-def check_links() -> None:
+def test_links() -> None:
     """Links between pages, and the pages that code and messages name."""
     broken = []
     for file in sources():
@@ -61,14 +61,14 @@ def check_links() -> None:
     assert not broken, ", ".join(broken)
 
 
-def check_index() -> None:
+def test_index() -> None:
     docs = ROOT / "docs"
     index = (docs / "README.md").read_text()
     pages = [str(page.relative_to(docs)) for page in docs.rglob("[a-z]*.md")]
     expect([page for page in pages if f"]({page})" not in index], [], "pages that the index lacks")
 
 
-def check_flags(binary: Path) -> None:
+def test_flags(binary: Path) -> None:
     """A block that is not run must still name commands and flags that exist."""
     for page in GUIDES:
         for block, _ in STEP.findall(page.read_text().replace("\\\n", "")):
@@ -97,35 +97,25 @@ def script(text: str) -> str:
     return "\n".join(steps)
 
 
-def follow(steps: str, options: Options) -> None:
-    need_private_namespaces()
-    options.directory.mkdir(parents=True, exist_ok=True)
-    site = Path(tempfile.mkdtemp(prefix="manual-", dir=options.directory)).resolve()
-    with contextlib.ExitStack() as stack:
+@pytest.mark.parametrize("page", [page for page in GUIDES if script(page.read_text())],
+                         ids=lambda page: page.stem)
+def test_page(page: Path, binary: Path, tmp_path: Path) -> None:
+    install("kcat")
+    with private_namespaces(), contextlib.ExitStack() as stack:
         hosts = ["127.0.0.1 localhost\n"]
         for host in HOSTS:
-            link = stack.enter_context(contextlib.closing(Link(site / f"{host}.net")))
+            link = stack.enter_context(contextlib.closing(Link(tmp_path / f"{host}.net")))
             hosts.append(f"{link.host} {host}\n")
-        (site / "hosts").write_text("".join(hosts))
-        log = stack.enter_context(open(site / "log", "w"))
+        (tmp_path / "hosts").write_text("".join(hosts))
+        log = stack.enter_context(open(tmp_path / "log", "w"))
         # The end of the PID namespace ends every node.
-        status = subprocess.run(
-            ["timeout", "--signal=KILL", "--foreground", str(DEADLINE_S),
-             "unshare", "--mount", "--pid", "--kill-child", "--mount-proc",
-             "bash", Path(__file__).with_suffix(".sh"), options.binary.resolve(), steps],
-            env={"PATH": os.environ["PATH"], "SITE": str(site), "ROOT": str(ROOT)},
-            stdin=subprocess.DEVNULL, stdout=log, stderr=log, check=False).returncode
-    if status != 0:
-        say(last_lines(site / "log"))
-    expect(status, 0, f"the exit code (files in {site})")
-    if not options.keeps_files:
-        shutil.rmtree(site)
-
-
-def run(report: Report, options: Options) -> None:
-    report.test("manual/links", check_links)
-    report.test("manual/index", check_index)
-    report.test("manual/flags", lambda: check_flags(options.binary))
-    scripts = {f"manual/{page.stem}": script(page.read_text()) for page in GUIDES}
-    side_by_side([functools.partial(report.test, name, functools.partial(follow, steps, options))
-                  for name, steps in scripts.items() if steps], at_once=3)
+        shell = spawn(
+            ["unshare", "--mount", "--pid", "--kill-child", "--mount-proc",
+             "bash", Path(__file__).with_name("manual.sh"), binary, script(page.read_text())],
+            env={"PATH": os.environ["PATH"], "SITE": str(tmp_path), "ROOT": str(ROOT)},
+            stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            shell.wait(DEADLINE_S)
+        shell.kill()
+    logs = [tmp_path / "log", *sorted(tmp_path.glob("n?/log"))]
+    assert shell.wait() == 0, "\n".join(map(last_lines, logs))

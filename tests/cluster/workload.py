@@ -316,10 +316,10 @@ class Workload:
     recover. If only one broker runs, it has the only replica of each partition.
     """
 
-    def __init__(self, admin: Admin, per_tick: int, is_light: bool = False) -> None:
+    def __init__(self, admin: Admin, is_light: bool = False) -> None:
         self.admin, cluster = admin, admin.cluster
         self.is_single = len(admin.running()) == 1
-        self.ledger = Ledger(cluster, LEDGER, len(INDEXES), per_tick)
+        self.ledger = Ledger(cluster, LEDGER, len(INDEXES))
         self.create(LEDGER, LEDGER_REPLICAS)
         self.reader: Reader | None = None
         self.copiers: list[Copier] = []

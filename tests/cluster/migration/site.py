@@ -7,7 +7,7 @@ from typing import Any
 
 from tests.cluster.ports import free_port
 
-from .. import CACHE, CLIENTS
+from .. import CACHE, install
 from ..launch import TIMEOUTS, Cluster
 from ..nodes import (
     JVM,
@@ -125,5 +125,4 @@ class Site(Cluster):
 
 
 def install_old_kafka() -> None:
-    script = CLIENTS.parent.parent / "scripts/lib/client-tests.sh"
-    subprocess.run([script, CACHE, "old-kafka"], check=True)
+    install("old-kafka")

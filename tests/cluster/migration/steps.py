@@ -10,10 +10,10 @@ from typing import Any
 from tests.clients.suite.report import say
 
 from ..admin import require, until
-from ..checking import expect_denied
 from ..client import LEDGER
 from ..nodes import Node
 from ..processes import spawn
+from ..records import expect_denied
 from ..stage import Stage
 from . import state
 from .applications import Applications

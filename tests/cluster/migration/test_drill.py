@@ -1,33 +1,38 @@
 """The rounds of the drill."""
 
-import functools
 from typing import Any
 
-from tests.clients.suite.report import Report, say
+import pytest
+
+from tests.clients.suite.report import say
 
 from ..launch import COMBINED
-from ..nodes import USUAL_KAFKA, CorelogNode
-from ..stage import Options, Stage
-from . import zookeeper
+from ..nodes import NEWEST_KAFKA, USUAL_KAFKA, CorelogNode
+from ..plans import Plan, on
+from ..stage import Stage
 from .controllers import Handover
 from .site import Site, install_old_kafka
 from .steps import Operator
 
-# The arguments of the site, and whether the round has faults.
-ROUNDS: dict[str, tuple[dict[str, Any], bool]] = {
-    "dynamic": ({}, False),
-    "combined": ({"is_static": True, "controller_kind": COMBINED}, False),
-    "faults-dynamic": ({}, True),
-    "faults-static": ({"is_static": True}, True),
-    "faults-combined": ({"controller_kind": COMBINED}, True),
-    "kafka-4.3": ({"is_static": True, "controller_kind": COMBINED, "kafka": USUAL_KAFKA}, False),
-    "kafka-3.9": ({"is_static": True, "is_old": True, "kafka": USUAL_KAFKA}, False),
+SITE = {"make": Site, "is_loaded": False, "is_isolated": False, "settings": {}, "controllers": 3,
+        "kafka": NEWEST_KAFKA}
+ROUNDS: dict[str, dict[str, Any]] = {
+    "dynamic": {},
+    "combined": {"is_static": True, "controller_kind": COMBINED},
+    "faults-dynamic": {},
+    "faults-static": {"is_static": True},
+    "faults-combined": {"controller_kind": COMBINED},
+    "kafka-4.3": {"is_static": True, "controller_kind": COMBINED, "kafka": USUAL_KAFKA},
+    "kafka-3.9": {"is_static": True, "is_old": True, "kafka": USUAL_KAFKA},
 }
-ZOOKEEPER = "migration/kafka-3.9/zookeeper"
+PLANS = [Plan(f"drill-{name}", SITE | one, needs=[install_old_kafka] if "is_old" in one else [])
+         for name, one in ROUNDS.items()]
 
 
-def drill(has_faults: bool, stage: Stage) -> None:
-    operator = Operator(stage, has_faults)
+@on(*PLANS)
+@pytest.mark.unchecked
+def test_drill(stage: Stage) -> None:
+    operator = Operator(stage, has_faults="faults" in stage.name)
     operator.replace_brokers("corelog")
     if not operator.site.is_old:
         Handover(operator, "corelog").run()
@@ -39,7 +44,10 @@ def drill(has_faults: bool, stage: Stage) -> None:
     say(operator.applications.finish())
 
 
-def from_corelog(stage: Stage) -> None:
+@on(Plan("from-corelog",
+         SITE | {"kind": "corelog", "controller_kind": COMBINED, "is_static": True}))
+@pytest.mark.unchecked
+def test_from_corelog(stage: Stage) -> None:
     """A cluster that began as Corelog's goes to Kafka. Java brokers see both directions."""
     operator = Operator(stage, has_faults=False)
     operator.replace_brokers("java")
@@ -48,20 +56,3 @@ def from_corelog(stage: Stage) -> None:
         handover.run_and_undo()
         handover.run()
     say(operator.applications.finish())
-
-
-def install(only: str) -> None:
-    if only in "migration/kafka-3.9/drill" or only in ZOOKEEPER:
-        install_old_kafka()
-
-
-def run(report: Report, options: Options, kafka: str) -> None:
-    report.test(ZOOKEEPER, functools.partial(zookeeper.check, options))
-    staged = functools.partial(Stage, report, options, make=Site, is_loaded=False,
-                               is_isolated=False, settings={}, controllers=3, kafka=kafka)
-    for name, (arguments, has_faults) in ROUNDS.items():
-        with staged(f"migration/{name}", **arguments) as stage:
-            stage.test("drill", functools.partial(drill, has_faults), is_checked=False)
-    with staged("migration/from-corelog", kind="corelog", controller_kind=COMBINED,
-                is_static=True) as stage:
-        stage.test("drill", from_corelog, is_checked=False)

@@ -10,8 +10,8 @@ from kafka.record.memory_records import MemoryRecordsBuilder
 from .. import checks
 from ..admin import PATIENCE_S, ask, require, until
 from ..client import INDEXES, LEDGER, LEDGER_REPLICAS, SPREAD_REPLICAS, Client, client_settings
+from ..commands import ask as ask_corelog
 from ..migration.applications import retrying
-from ..operating import ask as ask_corelog
 from ..queues import Queue
 from ..stage import Stage
 from ..workload import Copier, JavaCopier, Ledger, RdkafkaCopier, Reader, compare

@@ -5,10 +5,9 @@ import functools
 from .. import checks
 from ..admin import require, until
 from ..client import INDEXES, LEDGER, SPREAD_REPLICAS
+from ..commands import await_health, corelog
 from ..migration.state import IDLE_GROUP, commit_idle_group
 from ..nodes import kill_together
-from ..operating import corelog
-from ..quorum import await_health
 from ..security import CLIENT
 from ..stage import Stage
 from . import logs

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..admin import PATIENCE_S, require, until
+from ..commands import command, corelog
 from ..faults import link
 from ..nodes import Node
-from ..operating import command, corelog
 from ..security import STRANGER
 from ..stage import Stage
 from . import logs

@@ -9,9 +9,8 @@ from tests.clients.suite.report import say
 from .. import checks, faults, registry
 from ..admin import require, until
 from ..client import LEDGER, SPREAD_REPLICAS
+from ..commands import await_health, corelog
 from ..nodes import CorelogNode, Node, kill_together
-from ..operating import corelog
-from ..quorum import await_health
 from ..stage import Stage
 from ..watch import ask_status
 from . import logs

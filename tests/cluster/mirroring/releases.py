@@ -3,8 +3,8 @@
 from .. import upgrading
 from ..admin import partitions, require, until
 from ..client import LEDGER, SPREAD_REPLICAS
+from ..commands import ask, corelog
 from ..nodes import CorelogNode, Node
-from ..operating import ask, corelog
 from .applications import Writer
 from .mirror import Mirror
 

@@ -7,7 +7,7 @@ from ..launch import ARRANGEMENTS, BROKERS, COMBINED, JAVA, JAVA_BROKERS, OWN, C
 from ..migration.site import OLD_JVM
 from ..migration.zookeeper import ZooKeeper
 from ..nodes import NEWEST_KAFKA
-from ..queue_faults import QUEUE_SETTINGS
+from ..queue_stage import QUEUE_SETTINGS
 from ..stage import Stage
 
 SETTINGS = QUEUE_SETTINGS | {
@@ -60,7 +60,7 @@ def open_source(stage: Stage, arguments: dict[str, Any], folder: str = "source")
     """A second cluster, which has its files among those of `stage`, and ends with that."""
     assert stage.running is not None
     options = dataclasses.replace(stage.options, directory=stage.cluster.directory / folder)
-    source = Stage(stage.report, options, stage.name, **arguments)
+    source = Stage(options, stage.name, **arguments)
     stage.running.callback(source.close, keeps_files=True)
     source.open()
     return source

@@ -1,20 +1,20 @@
 """A replica misses tombstones and markers for longer than `delete.retention.ms`, and then leads."""
 
 import contextlib
+import functools
 import shutil
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
-from tests.clients.suite.report import Report
-
-from . import replicas
-from .admin import GROUP, PATIENCE_S, ask, partitions, require, until
-from .checks import Replica
-from .client import client_settings
-from .launch import OWN
-from .nodes import Node
-from .quorum import status
-from .stage import Options, Stage
+from .. import replicas
+from ..admin import GROUP, PATIENCE_S, ask, partitions, require, until
+from ..checks import Replica
+from ..client import client_settings
+from ..commands import status
+from ..launch import OWN
+from ..nodes import Node
+from ..plans import staged
+from ..stage import Stage
 
 TOPIC, OFFSETS = "compacted", "__consumer_offsets"
 SETTINGS = {
@@ -25,6 +25,9 @@ DELETED, ABORTED, FILLER = 1, 2, 3
 VALUE = b"value"
 # The first compaction sets the delete horizon, and a later one acts on it.
 COMPACTIONS = 3
+
+absence = functools.partial(staged, is_loaded=False, is_isolated=False, settings=SETTINGS,
+                            controller_kind=OWN, is_static=True)
 
 
 class History:
@@ -129,7 +132,8 @@ def send(producer: Producer, key: int, value: bytes | None) -> None:
     assert producer.flush(PATIENCE_S) == 0, f"key {key} gets no response"
 
 
-def stopped(stage: Stage) -> None:
+@absence("absence-stopped")
+def test_stopped(stage: Stage) -> None:
     """The others keep what the replica lacks."""
     history, node = History(stage), stage.cluster.broker(3)
     node.stop()
@@ -140,7 +144,8 @@ def stopped(stage: Stage) -> None:
     assert "is copied again" not in node.output()
 
 
-def restored(stage: Stage) -> None:
+@absence("absence-restored")
+def test_restored(stage: Stage) -> None:
     """The replica had the tombstones when they were removed, so it must be rebuilt."""
     history, node = History(stage), stage.cluster.broker(3)
     node.stop()
@@ -153,10 +158,3 @@ def restored(stage: Stage) -> None:
     shutil.move(backup, node.data)
     history.check_return(node)
     assert "is copied again" in node.output()
-
-
-def run(report: Report, options: Options) -> None:
-    for body in (stopped, restored):
-        with Stage(report, options, "corelog/absence", is_loaded=False, is_isolated=False,
-                   settings=SETTINGS, controller_kind=OWN, is_static=True) as stage:
-            stage.test(body.__name__, body)

@@ -7,20 +7,17 @@ import struct
 import subprocess
 from typing import Any
 
-from tests.clients.suite.report import Report
-
-from .admin import GROUP, ask, connect, require, until
-from .joining import FEATURES
-from .launch import CORELOG, Cluster
-from .nodes import Node
-from .scenarios import expect_numbers, send_all
-from .security import ADMIN, STRANGER
-from .stage import Options, Stage
+from ..admin import GROUP, ask, connect, require, until
+from ..commands import FEATURES
+from ..launch import CORELOG
+from ..plans import staged
+from ..records import expect_denied, expect_numbers, send_all
+from ..security import ADMIN, STRANGER
+from ..stage import Stage
 
 UNHEALTHY = 10
 BROKER = 4
 SHARE_GROUP_HEARTBEAT = 76
-TOPIC_AUTHORIZATION_FAILED = 29
 BLANK = "${FILL:IN}"
 SETTINGS = {
     "queued.max.requests": 77,
@@ -66,15 +63,6 @@ def expect(stage: Stage, *expected: tuple[str, str, str], user: str = ADMIN) -> 
     return findings
 
 
-def expect_denied(cluster: Cluster, node: Node, topic: str) -> None:
-    """The broker enforces the ACLs against a user whom they allow nothing."""
-    assert cluster.security
-    with connect(node, tls=cluster.security.context(STRANGER)) as link:
-        found, = ask(node, "Metadata", 9, over=link, topics=[{"name": topic}],
-                     allow_auto_topic_creation=False).topics
-    assert found.error_code == TOPIC_AUTHORIZATION_FAILED, f"{node} tells a stranger of {found}"
-
-
 def compact(text: str) -> bytes:
     return bytes([len(text) + 1]) + text.encode()
 
@@ -116,7 +104,10 @@ def start_from(stage: Stage, text: str) -> None:
     expect_denied(stage.cluster, broker, "planted")
 
 
-def planted(stage: Stage) -> None:
+@staged("checking", is_checked=False, is_loaded=False, kinds=("java",), is_static=True,
+        security="SSL", features=("metadata.version=29",), settings=SETTINGS,
+        controller_settings=QUIET)
+def test_planted(stage: Stage) -> None:
     cluster, file = stage.cluster, stage.cluster.directory / "new.properties"
     plant(stage)
     findings = until(lambda: expect(stage, *PLANTED), 20)
@@ -143,10 +134,3 @@ def planted(stage: Stage) -> None:
     assert [one["software"] for one in nodes] == ["Kafka 4.3", "Corelog", "Kafka 4.3"], nodes
     corelog.stop()
     expect(stage, ("unknown", "unread", f"broker {corelog.id}"))
-
-
-def run(report: Report, options: Options) -> None:
-    with Stage(report, options, "checking", is_loaded=False, kinds=("java",), controllers=1,
-               is_static=True, security="SSL", features=("metadata.version=29",),
-               settings=SETTINGS, controller_settings=QUIET) as stage:
-        stage.test("planted", planted, is_checked=False)

@@ -3,19 +3,21 @@
 import contextlib
 import functools
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 
-from tests.clients.suite.report import Report, say
+import pytest
 
-from .admin import NotYet, connect, partitions, require, until
-from .client import SPREAD_REPLICAS
-from .faults import LARGE, hosts, link, small_mtu
-from .launch import ARRANGEMENTS
-from .machine import Link
-from .nodes import Node
-from .quorum import UNHEALTHY, await_health, status
-from .scenarios import produce
-from .stage import Options, Stage
+from tests.clients.suite.report import say
+
+from ..admin import NotYet, connect, partitions, require, until
+from ..client import SPREAD_REPLICAS
+from ..commands import UNHEALTHY, await_health, status
+from ..faults import LARGE, blocked_port, hosts, link, small_mtu
+from ..machine import Link
+from ..nodes import Node
+from ..plans import staged
+from ..records import produce
+from ..stage import Stage
 
 TOPIC = "linked"
 RECORD_BYTES = 4000
@@ -28,10 +30,9 @@ WATCH_S = 15
 # Breaks links around a node, and returns the links to heal.
 Fault = Callable[[list[Node], Node], list[Link]]
 
-
-def blocked_port(nodes: list[Node], node: Node) -> list[Link]:
-    link(node).cut(hosts(nodes, node), f"tcp dport {node.port}", None)
-    return [link(node)]
+def linked(name: str, settings: Mapping[str, int] = SETTINGS) -> pytest.MarkDecorator:
+    """Later tests have new clusters, since every relapse doubles the probation of a link."""
+    return staged(name, "combined", is_loaded=False, settings=settings)
 
 
 def large_packets(nodes: list[Node], node: Node) -> list[Link]:
@@ -98,10 +99,6 @@ def survive(fault: Fault, node_id: int, stage: Stage) -> None:
     await_health(stage)
 
 
-def survive_one_by_one(stage: Stage) -> None:
-    survive(functools.partial(one_by_one, stage), 1, stage)
-
-
 def survive_small_mtu(leads_quorum: bool, stage: Stage) -> None:
     # With so many partitions, the controller's decision does not fit a small packet.
     stage.admin.create("wide", SPREAD_REPLICAS * 20, min_insync_replicas=2)
@@ -111,18 +108,36 @@ def survive_small_mtu(leads_quorum: bool, stage: Stage) -> None:
     survive(small_mtu, node.id, stage)
 
 
-def run(report: Report, options: Options) -> None:
-    with Stage(report, options, "combined/half-broken", is_loaded=False, settings=SETTINGS,
-               **ARRANGEMENTS["combined"]) as stage:
-        for node_id, fault in enumerate((blocked_port, large_packets, ring), 1):
-            stage.test(fault.__name__.replace("_", "-"), functools.partial(survive, fault, node_id))
-    # Each has a new cluster, since every relapse doubles the probation of a link.
-    for name, test, settings in (
-        ("one-by-one", survive_one_by_one, SETTINGS),
-        ("early-shrink", functools.partial(survive, large_packets, 1), SETTINGS | EARLY_SHRINK),
-        ("mtu-of-standby", functools.partial(survive_small_mtu, False), SETTINGS),
-        ("mtu-of-controller", functools.partial(survive_small_mtu, True), SETTINGS),
-    ):
-        with Stage(report, options, "combined/half-broken", is_loaded=False, settings=settings,
-                   **ARRANGEMENTS["combined"]) as stage:
-            stage.test(name, test)
+@linked("half-broken")
+def test_blocked_port(stage: Stage) -> None:
+    survive(blocked_port, 1, stage)
+
+
+@linked("half-broken")
+def test_large_packets(stage: Stage) -> None:
+    survive(large_packets, 2, stage)
+
+
+@linked("half-broken")
+def test_ring(stage: Stage) -> None:
+    survive(ring, 3, stage)
+
+
+@linked("one-by-one")
+def test_one_by_one(stage: Stage) -> None:
+    survive(functools.partial(one_by_one, stage), 1, stage)
+
+
+@linked("early-shrink", SETTINGS | EARLY_SHRINK)
+def test_early_shrink(stage: Stage) -> None:
+    survive(large_packets, 1, stage)
+
+
+@linked("mtu-of-standby")
+def test_mtu_of_standby(stage: Stage) -> None:
+    survive_small_mtu(False, stage)
+
+
+@linked("mtu-of-controller")
+def test_mtu_of_controller(stage: Stage) -> None:
+    survive_small_mtu(True, stage)

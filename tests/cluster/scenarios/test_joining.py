@@ -2,14 +2,12 @@
 
 import re
 
-from tests.clients.suite.report import Report
+from ..admin import ask, partitions, require, until
+from ..nodes import CorelogNode, Node, random_id
+from ..plans import staged
+from ..records import expect_numbers, send_all
+from ..stage import Stage
 
-from .admin import ask, partitions, require, until
-from .nodes import CorelogNode, Node, random_id
-from .scenarios import expect_numbers, send_all
-from .stage import Options, Stage
-
-FEATURES = "org.apache.kafka.tools.FeatureCommand"
 ACLS = "org.apache.kafka.tools.AclCommand"
 AUTHORIZER = {
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -26,6 +24,9 @@ TRIMMING = {
     "metadata.max.retention.ms": 1000,
 }
 
+REFUSALS = staged("refusals", quick=True, is_loaded=False, kinds=(), controller_settings=AUTHORIZER)
+STATIC = staged("static", is_loaded=False, kinds=(), controllers=3, is_static=True)
+
 
 def refusal(stage: Stage, node: Node, *parts: str) -> str:
     """The output of a broker that must exit with status 1, and print all of `parts`."""
@@ -37,7 +38,8 @@ def refusal(stage: Stage, node: Node, *parts: str) -> str:
     return output
 
 
-def default_features(stage: Stage) -> None:
+@REFUSALS
+def test_default_features(stage: Stage) -> None:
     """The broker joins a cluster with Kafka's default features, and reports them."""
     broker = stage.cluster.add_broker("corelog")
     broker.start()
@@ -49,11 +51,12 @@ def default_features(stage: Stage) -> None:
 
 def first_broker(stage: Stage) -> Node:
     if not stage.cluster.brokers:
-        default_features(stage)
+        test_default_features(stage)
     return stage.cluster.broker(1)
 
 
-def acls(stage: Stage) -> None:
+@REFUSALS
+def test_acls(stage: Stage) -> None:
     """A broker creates no ACL, exits at one of the controllers, and starts only without any."""
     broker = first_broker(stage)
     result, = until(lambda: ask(broker, "CreateAcls", 3, creations=[ACL])).results
@@ -71,7 +74,8 @@ def acls(stage: Stage) -> None:
     broker.start()
 
 
-def node_id_in_use(stage: Stage) -> None:
+@REFUSALS
+def test_node_id_in_use(stage: Stage) -> None:
     """The second broker gives up, and the first keeps its registration."""
     broker = first_broker(stage)
     twin = stage.cluster.add_broker("corelog", node_id=broker.id)
@@ -85,7 +89,8 @@ def node_id_in_use(stage: Stage) -> None:
     assert [one.port for one in listed] == [broker.port], f"the brokers are {listed}"
 
 
-def trimmed_metadata(stage: Stage) -> None:
+@staged("snapshot", is_loaded=False, kinds=("corelog", "corelog"), controller_settings=TRIMMING)
+def test_trimmed_metadata(stage: Stage) -> None:
     """A new broker, and one whose metadata log ends below the controllers' log start offset."""
     cluster, admin = stage.cluster, stage.admin
     admin.create("kept", [(1, 2)])
@@ -121,7 +126,8 @@ def trimmed_metadata(stage: Stage) -> None:
     expect_numbers(stage, "kept", list(range(6)))
 
 
-def voters(stage: Stage) -> None:
+@STATIC
+def test_voters(stage: Stage) -> None:
     """Brokers find the leader of a static quorum, and its successor."""
     cluster, admin = stage.cluster, stage.admin
     brokers = [cluster.add_broker("corelog") for _ in range(2)]
@@ -143,7 +149,8 @@ def format_directory(node: Node, cluster_id: str) -> str:
     return (node.data / "meta.properties").read_text()
 
 
-def formatted(stage: Stage) -> None:
+@STATIC
+def test_formatted(stage: Stage) -> None:
     """`corelog format` pins the cluster id: the broker joins that cluster and no other."""
     broker, other = stage.cluster.add_broker("corelog"), random_id()
     meta = broker.data / "meta.properties"
@@ -168,24 +175,3 @@ def formatted(stage: Stage) -> None:
     ids = re.findall(r"(?m)^(?:cluster|node|directory)\.id=.*", written)
     assert len(ids) == 3, f"corelog format has written {written}"
     assert set(ids) <= set(meta.read_text().splitlines()), f"{broker} has changed one of {ids}"
-
-
-def run_static(report: Report, options: Options) -> None:
-    with Stage(report, options, "static", is_loaded=False, kinds=(), controllers=3,
-               is_static=True) as stage:
-        stage.test("voters", voters)
-        stage.test("formatted", formatted)
-
-
-def run_refusals(report: Report, options: Options) -> None:
-    with Stage(report, options, "refusals", is_loaded=False, kinds=(), controllers=1,
-               controller_settings=AUTHORIZER) as stage:
-        stage.test("default-features", default_features)
-        stage.test("acls", acls)
-        stage.test("node-id-in-use", node_id_in_use)
-
-
-def run_snapshot(report: Report, options: Options) -> None:
-    with Stage(report, options, "snapshot", is_loaded=False, kinds=("corelog", "corelog"),
-               controllers=1, controller_settings=TRIMMING) as stage:
-        stage.test("trimmed-metadata", trimmed_metadata)

@@ -1,18 +1,21 @@
 """Brokers with one listener for clients and one for each other, as in docs/cluster.md."""
 
+
 from confluent_kafka import Producer
 
-from tests.clients.suite.report import Report
-
-from .admin import PATIENCE_S, ask, require, until
-from .client import SPREAD_REPLICAS, client_settings
-from .launch import ARRANGEMENTS
-from .nodes import CorelogBroker, Node, scrape
-from .scenarios import leader_hints
-from .stage import Options, Stage
-from .workload import Workload, compare
+from ..admin import PATIENCE_S, ask, require, until
+from ..client import SPREAD_REPLICAS, client_settings
+from ..launch import ARRANGEMENTS
+from ..nodes import CorelogBroker, Node, scrape
+from ..plans import staged
+from ..stage import Stage
+from ..workload import Workload, compare
+from .shared import leader_hints
 
 CONNECTIONS = "kafka_server_socket_server_metrics_connection_count"
+
+SEPARATE = staged("listeners", *ARRANGEMENTS, is_loaded=False, is_isolated=False,
+                  has_broker_listener=True)
 
 
 def connections(node: Node, listener: str) -> float:
@@ -30,7 +33,8 @@ def commit_one_record_each(stage: Stage, topic: str) -> None:
     producer.commit_transaction(PATIENCE_S)
 
 
-def separation(stage: Stage) -> None:
+@SEPARATE
+def test_separation(stage: Stage) -> None:
     """Clients learn only their listener, and records and markers travel over the other."""
     topic, brokers = "spread", stage.cluster.brokers
     stage.admin.create(topic, SPREAD_REPLICAS, min_insync_replicas=3)
@@ -52,18 +56,12 @@ def separation(stage: Stage) -> None:
     leader_hints(stage)
 
 
-def workload(stage: Stage) -> None:
+@SEPARATE
+def test_workload(stage: Stage) -> None:
     """Groups, and transactions in both protocols."""
-    load = Workload(stage.admin, stage.options.per_tick)
+    load = Workload(stage.admin)
     try:
         load.start()
         load.finish()
     finally:
         load.close()
-
-
-def run(report: Report, options: Options, arrangement: str) -> None:
-    with Stage(report, options, f"{arrangement}/listeners", is_loaded=False, is_isolated=False,
-               has_broker_listener=True, **ARRANGEMENTS[arrangement]) as stage:
-        for body in (separation, workload):
-            stage.test(body.__name__, body)

@@ -1,7 +1,6 @@
 """Corelog's commands and metrics, while brokers and the controller fail."""
 
 import contextlib
-import json
 import signal
 import subprocess
 import threading
@@ -9,52 +8,22 @@ import time
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 from confluent_kafka import Producer
 
-from tests.clients.suite.report import Report
+from ..admin import GROUP, TRANSACTION, partitions, require, until
+from ..commands import COMMAND_S, MANAGER, ask, command, corelog, lines, require_output
+from ..faults import hosts
+from ..launch import ARRANGEMENTS
+from ..machine import Link
+from ..nodes import CorelogBroker, Node, scrape
+from ..plans import staged
+from ..stage import Stage
 
-from .admin import GROUP, TRANSACTION, partitions, require, until
-from .faults import hosts
-from .launch import ARRANGEMENTS
-from .machine import Link
-from .nodes import CorelogBroker, Node, scrape
-from .security import ADMIN
-from .stage import Options, Stage
-
-COMMAND_S = 150
-MANAGER = "kafka_server_replicamanager_"
 REPLICATION = "kafka_server_brokertopicmetrics_replicationbytes"
 
-
-def command(stage: Stage, words: str, *first: Node) -> list[str]:
-    """The brokers of `first` lead the bootstrap list."""
-    brokers = [*first, *(node for node in stage.cluster.brokers if node not in first)]
-    bootstrap = ",".join(node.address for node in brokers)
-    security = stage.cluster.security
-    login = ["--command-config", str(security.properties(ADMIN))] if security else []
-    return [str(stage.cluster.binary), *words.split(), "--bootstrap", bootstrap, *login]
-
-
-def corelog(stage: Stage, words: str, *first: Node, given: str = "") -> str:
-    done = subprocess.run(command(stage, words, *first), input=given, text=True, check=False,
-                          capture_output=True, timeout=COMMAND_S)
-    assert done.returncode == 0, f"corelog {words}: {done.stderr}"
-    return done.stdout
-
-
-def require_output(stage: Stage, words: str, expected: str) -> None:
-    printed = corelog(stage, words)
-    require(expected in printed, f"corelog {words} prints {printed}")
-
-
-def ask(stage: Stage, words: str, *first: Node) -> Any:
-    return json.loads(corelog(stage, f"{words} -o json", *first))
-
-
-def lines(numbers: range) -> str:
-    return "".join(f"{number}\n" for number in numbers)
+operating = partial(staged, "operating", is_loaded=False, is_isolated=False)
+CUT_OFF = staged("cut-off", *ARRANGEMENTS, is_loaded=False)
 
 
 def await_metrics(node: Node, expected: dict[str, float | None]) -> None:
@@ -78,7 +47,8 @@ def await_advice(stage: Stage, node: Node, *parts: str) -> None:
     until(attempt)
 
 
-def metrics(stage: Stage) -> None:
+@operating("corelog")
+def test_metrics(stage: Stage) -> None:
     """Broker 1 leads `watched`, and the coordinator of the group has no replica of `remote`."""
     first, second, third = stage.cluster.brokers
     stage.admin.create("watched", [(1, 2, 3)], min_insync_replicas=3)
@@ -128,21 +98,8 @@ def metrics(stage: Stage) -> None:
     assert scrape(first)[f"{MANAGER}isrexpands_total"] > 0
 
 
-def no_controller(stage: Stage) -> None:
-    broker = stage.cluster.broker(1)
-    stage.admin.create("adrift", [(1, 2, 3)])
-    for node in stage.cluster.controllers:
-        node.kill()
-    await_metrics(broker, {"corelog_controller_connected": 0})
-    await_advice(stage, broker, "no contact with an active controller")
-    corelog(stage, "produce adrift", given=lines(range(3)))
-    row, = ask(stage, "topic describe adrift")["partitions"]
-    assert (row["latest"], row["adding_replicas"]) == (3, None), row
-    stage.cluster.start_all(stage.cluster.controllers)
-    await_metrics(broker, {"corelog_controller_connected": 1})
-
-
-def sequences(stage: Stage) -> None:
+@operating(*ARRANGEMENTS)
+def test_sequences(stage: Stage) -> None:
     """Each command finds the change of the one before it at another broker."""
     brokers = stage.cluster.brokers
     for turn in range(len(brokers)):
@@ -162,30 +119,8 @@ def sequences(stage: Stage) -> None:
         assert "chain" not in corelog(stage, "topic list", one)
 
 
-class Follow:
-    """`consume --follow` into files."""
-
-    def __init__(self, stage: Stage, topic: str) -> None:
-        self.output = Path(stage.cluster.directory) / f"{topic}.out"
-        self.errors = self.output.with_suffix(".err")
-        with open(self.output, "w") as output, open(self.errors, "w") as errors:
-            self.process = subprocess.Popen(
-                command(stage, f"consume {topic} --follow"), stdout=output, stderr=errors)
-
-    def await_output(self, expected: str) -> None:
-        def attempt() -> None:
-            assert self.process.poll() is None, self.errors.read_text()
-            found = self.output.read_text()
-            require(found == expected, f"{len(found)} bytes were printed, not {len(expected)}")
-
-        until(attempt)
-
-    def close(self) -> None:
-        self.process.kill()
-        self.process.wait()
-
-
-def records(stage: Stage) -> None:
+@operating(*ARRANGEMENTS)
+def test_records(stage: Stage) -> None:
     """Two leaders in turn are killed under one producer and one consumer."""
     stage.admin.create("stream", [(1, 2, 3)], min_insync_replicas=2)
     follow, over, sent = Follow(stage, "stream"), threading.Event(), [0]
@@ -222,7 +157,31 @@ def records(stage: Stage) -> None:
         follow.close()
 
 
-def paused(stage: Stage) -> None:
+class Follow:
+    """`consume --follow` into files."""
+
+    def __init__(self, stage: Stage, topic: str) -> None:
+        self.output = Path(stage.cluster.directory) / f"{topic}.out"
+        self.errors = self.output.with_suffix(".err")
+        with open(self.output, "w") as output, open(self.errors, "w") as errors:
+            self.process = subprocess.Popen(
+                command(stage, f"consume {topic} --follow"), stdout=output, stderr=errors)
+
+    def await_output(self, expected: str) -> None:
+        def attempt() -> None:
+            assert self.process.poll() is None, self.errors.read_text()
+            found = self.output.read_text()
+            require(found == expected, f"{len(found)} bytes were printed, not {len(expected)}")
+
+        until(attempt)
+
+    def close(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+
+@operating(*ARRANGEMENTS)
+def test_paused(stage: Stage) -> None:
     """The first bootstrap address is a leader that accepts connections and does not respond."""
     leader = stage.cluster.broker(1)
     stage.admin.create("stalled", [(1, 2, 3)])
@@ -234,7 +193,8 @@ def paused(stage: Stage) -> None:
         leader.send(signal.SIGCONT)
 
 
-def truncation(stage: Stage) -> None:
+@operating(*ARRANGEMENTS)
+def test_truncation(stage: Stage) -> None:
     """After an unclean election the consumer warns, and reads the records that replace its own."""
     first, second, _ = stage.cluster.brokers
     stage.admin.create("lossy", [(1, 2)], unclean_leader_election_enable="true")
@@ -257,7 +217,8 @@ def truncation(stage: Stage) -> None:
     stage.accept_truncation(first)
 
 
-def coordinators(stage: Stage) -> None:
+@operating(*ARRANGEMENTS)
+def test_coordinators(stage: Stage) -> None:
     """Each command starts just after the broker that it needs was killed."""
     stage.admin.create("work", [(1, 2, 3), (2, 3, 1), (3, 1, 2)])
     corelog(stage, "produce work -p 0", given=lines(range(5)))
@@ -292,7 +253,8 @@ def coordinators(stage: Stage) -> None:
     assert "Ongoing" not in corelog(stage, "transaction describe open")
 
 
-def unknown_end(stage: Stage) -> None:
+@operating(*ARRANGEMENTS)
+def test_unknown_end(stage: Stage) -> None:
     """A leader under its minimum ISR starts an epoch above its high watermark."""
     first, second, _ = stage.cluster.brokers
     stage.admin.create("short", [(1, 2), (3, 1)], min_insync_replicas=2)
@@ -314,6 +276,12 @@ def unknown_end(stage: Stage) -> None:
         follow.await_output(lines(range(6)))
 
 
+@operating(*ARRANGEMENTS)
+def test_idle_producers(stage: Stage) -> None:
+    for acks in (0, 1):
+        idle_producer(stage, acks)
+
+
 @contextlib.contextmanager
 def cut_off(stage: Stage, node: Node, topic: str) -> Iterator[None]:
     """Only clients reach the node, and another broker has taken over the topic."""
@@ -333,7 +301,8 @@ def cut_off(stage: Stage, node: Node, topic: str) -> Iterator[None]:
         node.link.heal()
 
 
-def stale_bootstrap(stage: Stage) -> None:
+@CUT_OFF
+def test_stale_bootstrap(stage: Stage) -> None:
     """The first bootstrap broker still names itself leader and coordinator, and fails slowly."""
     first, second, _ = stage.cluster.brokers
     stage.admin.create("severed", [(1, 2, 3)], min_insync_replicas=2)
@@ -352,7 +321,8 @@ def stale_bootstrap(stage: Stage) -> None:
         assert (row["committed"], row["latest"]) == (2, 6), row
 
 
-def stale_leader(stage: Stage) -> None:
+@CUT_OFF
+def test_stale_leader(stage: Stage) -> None:
     """A consumer leaves a deposed leader whose fetches are empty and have no error."""
     first, second, _ = stage.cluster.brokers
     stage.admin.create("quiet", [(1, 2, 3)], min_insync_replicas=2)
@@ -395,20 +365,16 @@ def idle_producer(stage: Stage, acks: int) -> None:
     third.start()
 
 
-def idle_producers(stage: Stage) -> None:
-    for acks in (0, 1):
-        idle_producer(stage, acks)
-
-
-def run(report: Report, options: Options, arrangement: str) -> None:
-    bodies = [sequences, records, paused, truncation, coordinators, unknown_end, idle_producers]
-    if arrangement == "corelog":
-        bodies = [metrics, *bodies, no_controller]
-    with Stage(report, options, f"{arrangement}/operating", is_loaded=False, is_isolated=False,
-               **ARRANGEMENTS[arrangement]) as stage:
-        for body in bodies:
-            stage.test(body.__name__.replace("_", "-"), body)
-    with Stage(report, options, f"{arrangement}/operating/cut-off", is_loaded=False,
-               is_isolated=True, **ARRANGEMENTS[arrangement]) as stage:
-        stage.test("stale-bootstrap", stale_bootstrap)
-        stage.test("stale-leader", stale_leader)
+@operating("corelog")
+def test_no_controller(stage: Stage) -> None:
+    broker = stage.cluster.broker(1)
+    stage.admin.create("adrift", [(1, 2, 3)])
+    for node in stage.cluster.controllers:
+        node.kill()
+    await_metrics(broker, {"corelog_controller_connected": 0})
+    await_advice(stage, broker, "no contact with an active controller")
+    corelog(stage, "produce adrift", given=lines(range(3)))
+    row, = ask(stage, "topic describe adrift")["partitions"]
+    assert (row["latest"], row["adding_replicas"]) == (3, None), row
+    stage.cluster.start_all(stage.cluster.controllers)
+    await_metrics(broker, {"corelog_controller_connected": 1})

@@ -1,6 +1,5 @@
 """Faults that stop a client for over 30 s. Status must name each, and its remedy must end it."""
 
-import functools
 import os
 import shutil
 import signal
@@ -9,26 +8,23 @@ import time
 
 from confluent_kafka import Producer
 
-from tests.clients.suite.report import Report
+from .. import checks
+from ..admin import PATIENCE_S, require, until
+from ..client import Client, client_settings
+from ..commands import await_finding, await_health, await_none, corelog, printed_command
+from ..disks import MIB, RESERVED, disk
+from ..faults import hosts, link, serve_without
+from ..growing import SingleNode
+from ..machine import CLIENT_HOST
+from ..nodes import Node, kill_together
+from ..plans import staged
+from ..stage import Stage
+from ..watch import FAILURE_S, ask_status
 
-from . import checks
-from .admin import PATIENCE_S, require, until
-from .client import Client, client_settings
-from .faults import hosts, link, serve_without
-from .growing import SingleNode
-from .launch import ARRANGEMENTS, CORELOG
-from .machine import CLIENT_HOST
-from .nodes import Node, kill_together
-from .operating import corelog
-from .quorum import await_health
-from .remedies import await_finding, await_none, disk, printed_command
-from .stage import Options, Stage
-from .watch import FAILURE_S, ask_status
-
-MIB = 1 << 20
-# `disk.reserve.bytes`, and the dirty memory of each core.
-RESERVED = (16 + 8 * len(str(CORELOG["cores"]).split(","))) * MIB
 DRASTIC = ("cluster recover", "firewall")
+
+THREE = staged("outages", "combined", is_light=True)
+SINGLE = staged("outages-single", "combined", is_checked=False, is_light=True, make=SingleNode)
 
 
 def endure(stage: Stage, *causes: str, client: Client | None = None) -> None:
@@ -73,7 +69,31 @@ def await_full(stage: Stage, free: int) -> None:
     assert not any("start" in one["remedy"].split() for one in findings), findings
 
 
-def disks_at_reserve(stage: Stage) -> None:
+@THREE
+def test_failover(stage: Stage) -> None:
+    """The active controller dies, or falls silent. Neither status nor a log is alarming."""
+    def require_fenced() -> None:
+        said = str(ask_status(stage.cluster))
+        assert not any(words in said for words in DRASTIC), said
+        require("broker_fenced" in said, said)
+
+    for number in (signal.SIGKILL, signal.SIGSTOP):
+        node = stage.admin.active_controller()
+        survivors = {one: len(one.output()) for one in stage.cluster.nodes if one is not node}
+        node.send(number)
+        until(require_fenced)
+        if number == signal.SIGSTOP:
+            node.kill()
+        node.await_exit()
+        serve_without(stage, node)
+        logged = "".join(one.output()[start:] for one, start in survivors.items())
+        assert not any(words in logged for words in DRASTIC), logged
+        node.start()
+        stage.check()
+
+
+@THREE
+def test_disks_at_reserve(stage: Stage) -> None:
     """A note comes first. The deletion of a topic then makes room."""
     nodes = stage.admin.running()
     stage.admin.create("bulk", [[node.id for node in nodes]])
@@ -97,34 +117,13 @@ def disks_at_reserve(stage: Stage) -> None:
     await_none(stage, "disk_low")
 
 
-def disks_without_a_block(stage: Stage) -> None:
+@THREE
+def test_disks_without_a_block(stage: Stage) -> None:
     await_full(stage, 0)
     for node in stage.admin.running():
         disk(node).free()
     stage.workload.await_progress()
     await_health(stage)
-
-
-def failover(stage: Stage) -> None:
-    """The active controller dies, or falls silent. Neither status nor a log is alarming."""
-    def require_fenced() -> None:
-        said = str(ask_status(stage.cluster))
-        assert not any(words in said for words in DRASTIC), said
-        require("broker_fenced" in said, said)
-
-    for number in (signal.SIGKILL, signal.SIGSTOP):
-        node = stage.admin.active_controller()
-        survivors = {one: len(one.output()) for one in stage.cluster.nodes if one is not node}
-        node.send(number)
-        until(require_fenced)
-        if number == signal.SIGSTOP:
-            node.kill()
-        node.await_exit()
-        serve_without(stage, node)
-        logged = "".join(one.output()[start:] for one, start in survivors.items())
-        assert not any(words in logged for words in DRASTIC), logged
-        node.start()
-        stage.check()
 
 
 def lose_majority(stage: Stage) -> tuple[Node, list[Node], str]:
@@ -142,12 +141,63 @@ def lose_majority(stage: Stage) -> tuple[Node, list[Node], str]:
     return survivor, lost, printed_command(finding)
 
 
-def majority_down(stage: Stage) -> None:
+@THREE
+def test_under_min_isr(stage: Stage) -> None:
+    node = stage.cluster.broker(3)
+    corelog(stage, "topic alter ledger --config min.insync.replicas=3")
+    node.stop()
+    endure(stage, "broker_fenced")
+    await_finding(stage, "under_min_isr", "ledger-0", "start broker 3")
+    node.start()
+    stage.workload.await_progress()
+    corelog(stage, "topic alter ledger --config min.insync.replicas=2")
+
+
+@THREE
+def test_clients_blocked(stage: Stage) -> None:
+    node = stage.cluster.broker(1)
+    link(node).cut([CLIENT_HOST])
+    endure(stage, "broker_unreachable")
+    await_finding(stage, "broker_unreachable", node.address, "clients can reach")
+    heal(stage, [node])
+
+
+def heal(stage: Stage, nodes: list[Node]) -> None:
+    for node in nodes:
+        link(node).heal()
+    stage.watch.causes = None
+    await_health(stage)
+
+
+@THREE
+def test_voters_blocked(stage: Stage) -> None:
+    nodes = stage.cluster.nodes
+    for node in nodes:
+        link(node).cut(hosts(nodes, node), f"tcp dport {node.controller_port}", None)
+    endure(stage, "no_controller", client=stage.workload.changes)
+    await_finding(stage, "no_controller", remedy="check the network between the voters")
+    heal(stage, nodes)
+
+
+@THREE
+def test_brokers_blocked(stage: Stage) -> None:
+    nodes = stage.cluster.nodes
+    for node in nodes:
+        link(node).cut(hosts(nodes, node), f"tcp dport {node.port}", None)
+    endure(stage, "link_broken")
+    await_finding(stage, "link_broken", nodes[0].address, "firewall")
+    assert any("firewall" in node.output() for node in nodes), "no log has the advice"
+    heal(stage, nodes)
+
+
+@THREE
+def test_majority_down(stage: Stage) -> None:
     stage.cluster.start_all(lose_majority(stage)[1])
     await_health(stage)
 
 
-def majority_lost(stage: Stage) -> None:
+@THREE
+def test_majority_lost(stage: Stage) -> None:
     survivor, lost, words = lose_majority(stage)
     stage.watch.causes = None
     survivor.kill()
@@ -161,52 +211,18 @@ def majority_lost(stage: Stage) -> None:
     await_health(stage)
 
 
-def heal(stage: Stage, nodes: list[Node]) -> None:
-    for node in nodes:
-        link(node).heal()
-    stage.watch.causes = None
-    await_health(stage)
+@SINGLE
+def test_only_disk_at_reserve(stage: Stage) -> None:
+    test_disks_at_reserve(stage)
 
 
-def brokers_blocked(stage: Stage) -> None:
-    nodes = stage.cluster.nodes
-    for node in nodes:
-        link(node).cut(hosts(nodes, node), f"tcp dport {node.port}", None)
-    endure(stage, "link_broken")
-    await_finding(stage, "link_broken", nodes[0].address, "firewall")
-    assert any("firewall" in node.output() for node in nodes), "no log has the advice"
-    heal(stage, nodes)
+@SINGLE
+def test_only_disk_without_a_block(stage: Stage) -> None:
+    test_disks_without_a_block(stage)
 
 
-def voters_blocked(stage: Stage) -> None:
-    nodes = stage.cluster.nodes
-    for node in nodes:
-        link(node).cut(hosts(nodes, node), f"tcp dport {node.controller_port}", None)
-    endure(stage, "no_controller", client=stage.workload.changes)
-    await_finding(stage, "no_controller", remedy="check the network between the voters")
-    heal(stage, nodes)
-
-
-def clients_blocked(stage: Stage) -> None:
-    node = stage.cluster.broker(1)
-    link(node).cut([CLIENT_HOST])
-    endure(stage, "broker_unreachable")
-    await_finding(stage, "broker_unreachable", node.address, "clients can reach")
-    heal(stage, [node])
-
-
-def under_min_isr(stage: Stage) -> None:
-    node = stage.cluster.broker(3)
-    corelog(stage, "topic alter ledger --config min.insync.replicas=3")
-    node.stop()
-    endure(stage, "broker_fenced")
-    await_finding(stage, "under_min_isr", "ledger-0", "start broker 3")
-    node.start()
-    stage.workload.await_progress()
-    corelog(stage, "topic alter ledger --config min.insync.replicas=2")
-
-
-def planted(stage: Stage) -> None:
+@SINGLE
+def test_planted(stage: Stage) -> None:
     """Only large requests of clients are dropped, which status cannot see. The watch must fail."""
     node = stage.cluster.broker(1)
     link(node).cut([CLIENT_HOST], "meta length > 1200", None)
@@ -218,15 +234,3 @@ def planted(stage: Stage) -> None:
     else:
         raise AssertionError("the watch accepts a failure of 30 s in a healthy cluster")
     link(node).heal()
-
-
-def run(report: Report, options: Options) -> None:
-    staged = functools.partial(Stage, report, options, is_light=True, **ARRANGEMENTS["combined"])
-    of_disks = (disks_at_reserve, disks_without_a_block)
-    with staged("combined/outages") as stage:
-        for body in (failover, *of_disks, under_min_isr, clients_blocked, voters_blocked,
-                     brokers_blocked, majority_down, majority_lost):
-            stage.test(body.__name__.replace("_", "-"), body)
-    with staged("combined/outages/single", make=SingleNode) as stage:
-        for body in (*of_disks, planted):
-            stage.test(body.__name__.replace("_", "-"), body, is_checked=False)

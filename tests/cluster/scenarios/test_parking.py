@@ -12,17 +12,16 @@ from collections.abc import Iterable, Iterator
 
 from confluent_kafka import KafkaError, Producer
 
-from tests.clients.suite.report import Report
-
-from .admin import PATIENCE_S, partitions, require, until
-from .client import client_settings
-from .launch import ARRANGEMENTS, NO_REBALANCE
-from .nodes import scrape
-from .operating import MANAGER
-from .scenarios import hosted
-from .stage import SETTINGS, Options, Stage
-from .voters import rejoin
-from .workload import compare
+from ..admin import PATIENCE_S, partitions, require, until
+from ..client import client_settings
+from ..commands import MANAGER
+from ..launch import NO_REBALANCE
+from ..nodes import scrape
+from ..plans import staged
+from ..records import hosted
+from ..stage import SETTINGS, Stage
+from ..voters import rejoin
+from ..workload import compare
 
 COUNT = 80
 ALL, FEW = range(COUNT), range(0, COUNT, 27)
@@ -30,6 +29,11 @@ LAG_S = 6
 PARKING_S = 4
 # So that the leader removes a silent follower before the controller fences it.
 SESSION = {"broker.session.timeout.ms": 20_000}
+
+PARKING = staged(
+    "parking", "corelog", "corelog-leads", "combined", is_loaded=False, is_isolated=False,
+    settings=SETTINGS | SESSION | {"replica.lag.time.max.ms": LAG_S * 1000},
+    controller_settings=SESSION | NO_REBALANCE)
 
 
 class IdleTopic:
@@ -91,7 +95,8 @@ def shrinks(stage: Stage) -> float:
     return scrape(stage.cluster.broker(1))[f"{MANAGER}isrshrinks_total"]
 
 
-def write(stage: Stage) -> None:
+@PARKING
+def test_write(stage: Stage) -> None:
     """A write wakes its partition. Otherwise it would be acknowledged only by a smaller ISR."""
     with parked(stage, "woken", keeps_isr=True) as topic:
         for indexes in ([0], [COUNT - 1], FEW):
@@ -100,14 +105,16 @@ def write(stage: Stage) -> None:
         topic.check()
 
 
-def idle(stage: Stage) -> None:
+@PARKING
+def test_idle(stage: Stage) -> None:
     """Followers stay in sync while idle for longer than the lag, and at the first write then."""
     with parked(stage, "idle", keeps_isr=True) as topic:
         time.sleep(2 * LAG_S)
         topic.await_isr(1, 2, 3)
 
 
-def paused_follower(stage: Stage) -> None:
+@PARKING
+def test_paused_follower(stage: Stage) -> None:
     """The leader removes it where it lacks records, and the controller everywhere else."""
     follower, before = stage.cluster.broker(2), shrinks(stage)
     with parked(stage, "paused") as topic:
@@ -127,7 +134,8 @@ def paused_follower(stage: Stage) -> None:
         await_parking()
 
 
-def wiped_follower(stage: Stage) -> None:
+@PARKING
+def test_wiped_follower(stage: Stage) -> None:
     """It fetches all records again, without a write that would wake their partitions."""
     follower = stage.cluster.broker(2)
     voter = stage.admin.identities().get(follower.id)
@@ -143,7 +151,8 @@ def wiped_follower(stage: Stage) -> None:
         await_parking()
 
 
-def leadership(stage: Stage) -> None:
+@PARKING
+def test_leadership(stage: Stage) -> None:
     """An election moves a few partitions of parked groups. A stop then moves the others."""
     admin, first = stage.admin, stage.cluster.broker(1)
     with parked(stage, "led") as topic:
@@ -161,7 +170,8 @@ def leadership(stage: Stage) -> None:
         admin.settle()
 
 
-def reassignment(stage: Stage) -> None:
+@PARKING
+def test_reassignment(stage: Stage) -> None:
     """Half of the partitions leave a follower. Then they move from their leader back to it."""
     with parked(stage, "moved") as topic:
         for replicas, without in (((1, 2), 3), ((2, 3), 1)):
@@ -173,7 +183,8 @@ def reassignment(stage: Stage) -> None:
             await_parking()
 
 
-def deletion(stage: Stage) -> None:
+@PARKING
+def test_deletion(stage: Stage) -> None:
     """Another topic in the same sessions goes on, and so does a new one with the deleted name."""
     deleted = IdleTopic(stage, "deleted")
     with parked(stage, "kept") as kept:
@@ -184,15 +195,3 @@ def deletion(stage: Stage) -> None:
         kept.write(FEW)
         with parked(stage, deleted.name):
             pass
-
-
-def run(report: Report, options: Options, arrangement: str) -> None:
-    if ARRANGEMENTS[arrangement]["kinds"][0] != "corelog":
-        return
-    settings = SETTINGS | SESSION | {"replica.lag.time.max.ms": LAG_S * 1000}
-    with Stage(report, options, f"{arrangement}/parking", is_loaded=False, is_isolated=False,
-               settings=settings, controller_settings=SESSION | NO_REBALANCE,
-               **ARRANGEMENTS[arrangement]) as stage:
-        for body in (write, idle, paused_follower, wiped_follower, leadership, reassignment,
-                     deletion):
-            stage.test(body.__name__.replace("_", "-"), body)

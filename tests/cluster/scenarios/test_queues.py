@@ -2,86 +2,58 @@
 
 import collections
 import contextlib
+import functools
 import json
 import signal
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
 from confluent_kafka import AcknowledgeType, Producer, ShareConsumer
 
 from tests.clients.python.protocol import Unsupported
-from tests.clients.suite.report import Report, say
+from tests.clients.suite.report import say
 
-from . import replicas
-from .admin import GROUP, LATEST, PATIENCE_S, ask, list_offsets, partitions, require, until
-from .client import INDEXES, client_settings
-from .launch import ARRANGEMENTS, CORELOG
-from .nodes import CorelogBroker, Node, kill_together
-from .operating import corelog, lines
-from .queues import Queue
-from .stage import SETTINGS, Options, Stage
+from .. import replicas
+from ..admin import GROUP, LATEST, PATIENCE_S, ask, list_offsets, partitions, require, until
+from ..client import INDEXES, client_settings
+from ..commands import corelog, lines
+from ..launch import CORELOG
+from ..nodes import CorelogBroker, Node, kill_together
+from ..plans import staged
+from ..queue_stage import QUEUE_SETTINGS, QueueStage
+from ..queues import Queue
+from ..stage import Stage
 
 STATE_TOPIC = "__share_group_state"
-QUEUE_SETTINGS = SETTINGS | {
-    "share.coordinator.state.topic.num.partitions": 3,
-    # So that a load meets both snapshots and updates.
-    "share.coordinator.snapshot.update.records.per.snapshot": 20,
-    "group.share.min.heartbeat.interval.ms": 1000, "group.share.heartbeat.interval.ms": 1000,
-    "log.cleaner.backoff.ms": 500,
-}
 # With Java brokers, each of the three roles meets the other implementation.
 ARRANGED = ("combined", "corelog-leads", "java-leads")
-QUICK = ("kill/worker", "kill/leader", "pin")
 FILLER = b"-1"
 JOBS_PER_KILL, MAX_KILLS = 500, 10
 RARE_S = 2
 
-
-class QueueStage(Stage):
-    """A cluster whose only workload is a queue."""
-
-    queue: Queue
-
-    def open(self) -> None:
-        super().open()
-        assert self.running is not None
-        kinds = ["librdkafka", "librdkafka"] + ["java"] * self.options.is_long
-        # A Java leader gives a dead letter up after a few attempts.
-        self.queue = Queue(self.admin, kinds=kinds, has_letters=not self.cluster.admits_java)
-        self.running.callback(self.queue.close)
-        self.queue.start()
-        self.queue.await_progress()
-        self.admin.settle()
-
-    def check(self) -> None:
-        super().check()
-        self.queue.await_progress()
-        self.queue.check_letters()
-        self.check_logs()
-
-    def finish(self) -> None:
-        say(f"{self.name}: {self.queue.finish()}")
-        super().finish()
+queued = functools.partial(staged, "queue", *ARRANGED, kind=QueueStage, is_loaded=False,
+                           is_isolated=False, settings=QUEUE_SETTINGS)
+ONE_WORKER = staged("one-worker", "combined", is_loaded=False, is_isolated=False,
+                    settings=QUEUE_SETTINGS)
 
 
-def kill_workers(stage: QueueStage) -> None:
+@queued(quick="combined")
+def test_kill_workers(stage: QueueStage) -> None:
     for worker in stage.queue.workers:
         worker.kill()
 
 
-def of_node(choose: Callable[[QueueStage], Node],
-            end: Callable[[Node], None] = Node.kill) -> Callable[[QueueStage], None]:
+def lose(stage: QueueStage, choose: Callable[[QueueStage], Node],
+         end: Callable[[Node], None] = Node.kill) -> None:
     """The queue must make progress without the node."""
-    def body(stage: QueueStage) -> None:
-        time.sleep(stage.chance.random())
-        node = choose(stage)
-        stage.note(f"{end.__name__}: {node}")
-        end(node)
-        stage.queue.await_progress()
-        node.start()
-
-    return body
+    time.sleep(stage.chance.random())
+    node = choose(stage)
+    stage.note(f"{end.__name__}: {node}")
+    end(node)
+    stage.queue.await_progress()
+    node.start()
 
 
 def leader(stage: QueueStage) -> Node:
@@ -93,14 +65,36 @@ def share_coordinator(stage: QueueStage) -> Node:
     return max(stage.queue.share_coordinators(), key=lambda node: node.id)
 
 
-def kill_all(stage: QueueStage) -> None:
+@queued(quick="combined")
+def test_kill_leader(stage: QueueStage) -> None:
+    lose(stage, leader)
+
+
+@queued()
+def test_stop_leader(stage: QueueStage) -> None:
+    lose(stage, leader, Node.stop)
+
+
+@queued()
+def test_kill_share_coordinator(stage: QueueStage) -> None:
+    lose(stage, share_coordinator)
+
+
+@queued()
+def test_kill_group_coordinator(stage: QueueStage) -> None:
+    lose(stage, lambda it: it.admin.coordinator(it.queue.name, GROUP))
+
+
+@queued()
+def test_kill_all(stage: QueueStage) -> None:
     if stage.cluster.admits_java:
         raise Unsupported("a killed Java broker may have lost records")
     kill_together(stage.cluster.brokers)
     stage.cluster.start_all(stage.cluster.brokers)
 
 
-def reassignment(stage: QueueStage) -> None:
+@queued()
+def test_reassignment(stage: QueueStage) -> None:
     """The queue and its state each leave their leaders altogether, and return."""
     for topic in (stage.queue.name, STATE_TOPIC):
         before = [one.replicas for one in partitions(stage.admin.any_broker(), topic)]
@@ -115,7 +109,8 @@ def need_corelog(node: Node) -> None:
         raise Unsupported(f"{node} is no Corelog broker")
 
 
-def pin(stage: QueueStage) -> None:
+@queued(quick="combined")
+def test_pin(stage: QueueStage) -> None:
     """Each log passes to another shard of its leader, with no new leader epoch."""
     cores = str(CORELOG["cores"]).split(",")
     if len(cores) < 2 or not stage.cluster.has_own_controllers:
@@ -125,7 +120,8 @@ def pin(stage: QueueStage) -> None:
         stage.queue.await_progress()
 
 
-def compaction(stage: QueueStage) -> None:
+@queued()
+def test_compaction(stage: QueueStage) -> None:
     """Compaction leaves gaps among records that are finished, released or not yet delivered."""
     queue = Queue(stage.admin, "compacted", cleanup_policy="compact", segment_ms=1000,
                   min_cleanable_dirty_ratio=0.01, min_compaction_lag_ms=0)
@@ -182,34 +178,33 @@ def damage_batch(stage: QueueStage, node: Node, topic: str, index: int, offset: 
     raise AssertionError(f"{folder} has no offset {offset}")
 
 
-def of_damage(is_state: bool) -> Callable[[QueueStage], None]:
+@queued()
+@pytest.mark.parametrize("is_state", [False, True], ids=["records", "state"])
+def test_damage(stage: QueueStage, is_state: bool) -> None:
     """A leader returns with damage in records that it must deliver, or in state that it loads."""
-    def body(stage: QueueStage) -> None:
-        queue = stage.queue
-        topic = STATE_TOPIC if is_state else queue.name
-        queue.pause(True)
-        ends = {one: until(lambda one=one: replicas.high_watermark(
-            stage.cluster.broker(one.leader), one)) for one in stage.admin.settle()
-            if one.topic == topic}
-        partition = max(ends, key=ends.__getitem__)
-        node = stage.cluster.broker(partition.leader)
-        try:
-            need_corelog(node)
-            queue.writer.await_progress()
-            queue.writer.await_progress()
-            node.stop()
-            damage_batch(stage, node, topic, partition.index, ends[partition] - is_state)
-            stage.expect_errors(node, "damage")
-            node.start()
-            if not is_state:
-                stage.admin.settle()
-        finally:
-            queue.pause(False)
-        stage.admin.settle()
-        queue.await_progress()
-        until(lambda: require_sound(stage, topic))
-
-    return body
+    queue = stage.queue
+    topic = STATE_TOPIC if is_state else queue.name
+    queue.pause(True)
+    ends = {one: until(lambda one=one: replicas.high_watermark(
+        stage.cluster.broker(one.leader), one)) for one in stage.admin.settle()
+        if one.topic == topic}
+    partition = max(ends, key=ends.__getitem__)
+    node = stage.cluster.broker(partition.leader)
+    try:
+        need_corelog(node)
+        queue.writer.await_progress()
+        queue.writer.await_progress()
+        node.stop()
+        damage_batch(stage, node, topic, partition.index, ends[partition] - is_state)
+        stage.expect_errors(node, "damage")
+        node.start()
+        if not is_state:
+            stage.admin.settle()
+    finally:
+        queue.pause(False)
+    stage.admin.settle()
+    queue.await_progress()
+    until(lambda: require_sound(stage, topic))
 
 
 def require_sound(stage: QueueStage, topic: str) -> None:
@@ -239,7 +234,8 @@ def work(worker: ShareConsumer, verdict: AcknowledgeType, seconds: float) -> lis
     return [int(one.value()) for one in records]
 
 
-def rare_polls(stage: Stage) -> None:
+@ONE_WORKER
+def test_rare_polls(stage: Stage) -> None:
     """A worker polls for 10 ms every 2 s, and the share coordinator pauses during each poll."""
     coordinator = stage.cluster.broker(2)
 
@@ -261,7 +257,8 @@ def rare_polls(stage: Stage) -> None:
                 stage.admin.settle()
 
 
-def redrive(stage: Stage) -> None:
+@ONE_WORKER
+def test_redrive(stage: Stage) -> None:
     """The leader is killed while it writes letters, until its successor repeats some of them."""
     node, jobs, letters = stage.cluster.broker(1), 0, 0
     stage.admin.create("dlq.jobs", [(2, 3)], errors_deadletterqueue_group_enable="true",
@@ -300,32 +297,3 @@ def redrive(stage: Stage) -> None:
         assert (done["sent"], done["duplicate"]) == expected, f"{done}, not {expected}"
     sent = collections.Counter(map(int, corelog(stage, f"consume jobs --from {jobs}").split()))
     assert sent == collections.Counter(range(jobs)), f"the jobs were sent so often: {sent}"
-
-
-FAULTS: dict[str, Callable[[QueueStage], None]] = {
-    "kill/worker": kill_workers,
-    "kill/leader": of_node(leader),
-    "stop/leader": of_node(leader, Node.stop),
-    "kill/share-coordinator": of_node(share_coordinator),
-    "kill/group-coordinator": of_node(lambda it: it.admin.coordinator(it.queue.name, GROUP)),
-    "kill/all": kill_all,
-    "reassignment": reassignment,
-    "pin": pin,
-    "compaction": compaction,
-    "damage/records": of_damage(is_state=False),
-    "damage/state": of_damage(is_state=True),
-}
-
-
-def run(report: Report, options: Options, arrangement: str, is_quick: bool = False) -> None:
-    if arrangement not in ARRANGED:
-        return
-    with QueueStage(report, options, f"{arrangement}/queue", is_loaded=False, is_isolated=False,
-                    settings=QUEUE_SETTINGS, features=(), **ARRANGEMENTS[arrangement]) as stage:
-        for name in QUICK if is_quick else FAULTS:
-            stage.test(name, FAULTS[name])
-    if arrangement == "combined" and options.is_long:
-        with Stage(report, options, "combined/queue/one-worker", is_loaded=False, is_isolated=False,
-                   settings=QUEUE_SETTINGS, features=(), **ARRANGEMENTS[arrangement]) as stage:
-            stage.test("rare-polls", rare_polls)
-            stage.test("redrive", redrive)

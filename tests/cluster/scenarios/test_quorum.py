@@ -2,29 +2,37 @@
 
 import json
 import re
-import subprocess
 from collections.abc import Callable
 from typing import Any
 
 from confluent_kafka import KafkaError
 
-from tests.clients.suite.report import Report
-
-from .admin import PATIENCE_S, ask, partitions, require, until
-from .client import LEDGER
-from .faults import OUTAGE_S, serve_without
-from .joining import FEATURES
-from .launch import ARRANGEMENTS, COMBINED, CORELOGS
-from .metadata import MetadataLog
-from .nodes import NEWEST_KAFKA, Node, kill_together
-from .operating import COMMAND_S, command, corelog
-from .scenarios import LEADER_ELECTION, REASSIGN, expect_numbers, send, send_all, tool
-from .stage import Options, Stage
+from ..admin import PATIENCE_S, ask, partitions, require, until
+from ..client import LEDGER
+from ..commands import (
+    CLUSTER,
+    FEATURES,
+    LEADER_ELECTION,
+    REASSIGN,
+    UNHEALTHY,
+    await_health,
+    corelog,
+    status,
+    tool,
+)
+from ..faults import OUTAGE_S, serve_without
+from ..launch import COMBINED, CORELOGS
+from ..metadata import MetadataLog
+from ..nodes import NEWEST_KAFKA, Node, kill_together
+from ..plans import staged
+from ..records import expect_numbers, send, send_all
+from ..stage import Stage
 
 ARRANGED = ("combined", "java-under-corelog")
 QUORUM = "org.apache.kafka.tools.MetadataQuorumCommand"
-CLUSTER = "org.apache.kafka.tools.ClusterTool"
-UNHEALTHY = 10
+
+LOADED = staged("quorum", *ARRANGED, is_isolated=False)
+TOOLS = staged("tools", *ARRANGED, is_loaded=False, is_isolated=False, kafka=NEWEST_KAFKA)
 
 
 def controller_tool(stage: Stage, main: str, *arguments: str) -> str:
@@ -34,19 +42,6 @@ def controller_tool(stage: Stage, main: str, *arguments: str) -> str:
 
 # Kafka's tools reach the active controller through a broker, or directly.
 ROUTES = (tool, controller_tool)
-
-
-def status(stage: Stage) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(command(stage, "cluster status", *stage.admin.running()), text=True,
-                          capture_output=True, check=False, timeout=COMMAND_S)
-
-
-def await_health(stage: Stage) -> None:
-    def attempt() -> None:
-        done = status(stage)
-        require(done.returncode == 0, f"corelog cluster status: {done.stdout}{done.stderr}")
-
-    until(attempt)
 
 
 def described_voters(stage: Stage, route: Callable[..., str]) -> dict[int, Any]:
@@ -61,7 +56,8 @@ def described_voters(stage: Stage, route: Callable[..., str]) -> dict[int, Any]:
     return voters
 
 
-def describe(stage: Stage) -> None:
+@LOADED
+def test_describe(stage: Stage) -> None:
     cluster = stage.cluster
     observers = [node for node in cluster.brokers if node not in cluster.voters]
     expected = ["Follower"] * (len(cluster.voters) - 1) + ["Leader"] + ["Observer"] * len(observers)
@@ -78,7 +74,48 @@ def describe(stage: Stage) -> None:
     await_health(stage)
 
 
-def no_majority(stage: Stage) -> None:
+@LOADED
+def test_leaderships_return(stage: Stage) -> None:
+    node = stage.cluster.broker(1)
+    for end in (node.kill, node.stop):
+        end()
+        serve_without(stage, node)
+        await_leaderships(stage, node, is_leading=False)
+        node.start()
+        await_leaderships(stage, node, is_leading=True)
+        stage.admin.await_partitions(LEDGER, lambda one: one.leader == 1 and len(one.isr) == 3)
+
+
+def await_leaderships(stage: Stage, node: Node, is_leading: bool) -> None:
+    """It leads all partitions that prefer it, or none at all. Nobody asks for an election."""
+    def attempt() -> None:
+        for broker in stage.admin.running():
+            found = partitions(broker)
+            led = sum(one.leader == node.id for one in found)
+            wanted = sum(one.replicas[0] == node.id for one in found) if is_leading else 0
+            require(led == wanted, f"at {broker}, {node} leads {led} partitions, not {wanted}")
+
+    until(attempt)
+
+
+@LOADED
+def test_drain(stage: Stage) -> None:
+    """A drained node leads nothing, also after a restart, and stays in every ISR."""
+    node = stage.admin.active_controller() if stage.cluster.is_combined else stage.cluster.broker(1)
+    corelog(stage, f"cluster drain {node.id}")
+    await_leaderships(stage, node, is_leading=False)
+    until(lambda: require(stage.admin.active_controller() is not node, f"{node} leads the quorum"))
+    node.stop()
+    node.start()
+    stage.admin.await_partitions(LEDGER, lambda one: len(one.isr) == 3)
+    stage.workload.await_progress()
+    await_leaderships(stage, node, is_leading=False)
+    corelog(stage, f"cluster undrain {node.id}")
+    await_leaderships(stage, node, is_leading=True)
+
+
+@LOADED
+def test_no_majority(stage: Stage) -> None:
     """One voter survives: the leader or another."""
     cluster = stage.cluster
     survivor = stage.chance.choice(cluster.voters)
@@ -103,45 +140,8 @@ def no_majority(stage: Stage) -> None:
     await_health(stage)
 
 
-def await_leaderships(stage: Stage, node: Node, is_leading: bool) -> None:
-    """It leads all partitions that prefer it, or none at all. Nobody asks for an election."""
-    def attempt() -> None:
-        for broker in stage.admin.running():
-            found = partitions(broker)
-            led = sum(one.leader == node.id for one in found)
-            wanted = sum(one.replicas[0] == node.id for one in found) if is_leading else 0
-            require(led == wanted, f"at {broker}, {node} leads {led} partitions, not {wanted}")
-
-    until(attempt)
-
-
-def leaderships_return(stage: Stage) -> None:
-    node = stage.cluster.broker(1)
-    for end in (node.kill, node.stop):
-        end()
-        serve_without(stage, node)
-        await_leaderships(stage, node, is_leading=False)
-        node.start()
-        await_leaderships(stage, node, is_leading=True)
-        stage.admin.await_partitions(LEDGER, lambda one: one.leader == 1 and len(one.isr) == 3)
-
-
-def drain(stage: Stage) -> None:
-    """A drained node leads nothing, also after a restart, and stays in every ISR."""
-    node = stage.admin.active_controller() if stage.cluster.is_combined else stage.cluster.broker(1)
-    corelog(stage, f"cluster drain {node.id}")
-    await_leaderships(stage, node, is_leading=False)
-    until(lambda: require(stage.admin.active_controller() is not node, f"{node} leads the quorum"))
-    node.stop()
-    node.start()
-    stage.admin.await_partitions(LEDGER, lambda one: len(one.isr) == 3)
-    stage.workload.await_progress()
-    await_leaderships(stage, node, is_leading=False)
-    corelog(stage, f"cluster undrain {node.id}")
-    await_leaderships(stage, node, is_leading=True)
-
-
-def features(stage: Stage) -> None:
+@TOOLS
+def test_features(stage: Stage) -> None:
     def await_level(level: int) -> None:
         def attempt(route: Callable[..., str]) -> None:
             printed = route(stage, FEATURES, "describe")
@@ -165,26 +165,8 @@ def features(stage: Stage) -> None:
     await_level(1)
 
 
-def unregister_controller(stage: Stage) -> None:
-    """A former leader is registered. Every broker replays the record that removes it."""
-    former = next(node for node in stage.cluster.voters
-                  if node.id == stage.admin.quorum().leader_id)
-
-    def expect(text: str) -> None:
-        _, printed, _ = stage.cluster.tool_host.call("run", main=CLUSTER, input="", arguments=[
-            "unregister-controller", "--bootstrap-server", stage.cluster.bootstrap,
-            "--id", str(former.id)])
-        assert text in printed, printed
-
-    expect("is the active one")
-    former.stop()
-    until(lambda: require(stage.admin.quorum().leader_id != former.id, "no new leader"))
-    former.start()
-    expect("no longer registered")
-    expect("is not registered")
-
-
-def unregister(stage: Stage) -> None:
+@TOOLS
+def test_unregister(stage: Stage) -> None:
     cluster = stage.cluster
     gone = cluster.add_broker("corelog")
     gone.start()
@@ -205,7 +187,28 @@ def unregister(stage: Stage) -> None:
     await_health(stage)
 
 
-def forced_election(stage: Stage) -> None:
+@TOOLS
+def test_unregister_controller(stage: Stage) -> None:
+    """A former leader is registered. Every broker replays the record that removes it."""
+    former = next(node for node in stage.cluster.voters
+                  if node.id == stage.admin.quorum().leader_id)
+
+    def expect(text: str) -> None:
+        _, printed, _ = stage.cluster.tool_host.call("run", main=CLUSTER, input="", arguments=[
+            "unregister-controller", "--bootstrap-server", stage.cluster.bootstrap,
+            "--id", str(former.id)])
+        assert text in printed, printed
+
+    expect("is the active one")
+    former.stop()
+    until(lambda: require(stage.admin.quorum().leader_id != former.id, "no new leader"))
+    former.start()
+    expect("no longer registered")
+    expect("is not registered")
+
+
+@TOOLS
+def test_forced_election(stage: Stage) -> None:
     """kafka-leader-election elects a stale replica of a topic that allows no unclean election."""
     topic, first, second = "forced", stage.cluster.broker(1), stage.cluster.broker(2)
     log = MetadataLog(stage.admin)
@@ -230,7 +233,8 @@ def forced_election(stage: Stage) -> None:
     assert log.unclean_elections == 1, f"the log has {log.unclean_elections} unclean elections"
 
 
-def listed_reassignment(stage: Stage) -> None:
+@TOOLS
+def test_listed_reassignment(stage: Stage) -> None:
     """kafka-reassign-partitions lists a move to a stopped broker, which ends when that returns."""
     topic, target = "pending", stage.cluster.broker(3)
     stage.admin.create(topic, [(1,)])
@@ -244,7 +248,8 @@ def listed_reassignment(stage: Stage) -> None:
         assert "No partition reassignments found" in route(stage, REASSIGN, "--list")
 
 
-def change_voters(stage: Stage) -> None:
+@staged("voters", is_isolated=False, kinds=CORELOGS, controller_kind=COMBINED, is_standalone=True)
+def test_change_voters(stage: Stage) -> None:
     """From one voter to three combined nodes, to five with two mere controllers, and back."""
     cluster = stage.cluster
 
@@ -278,29 +283,3 @@ def change_voters(stage: Stage) -> None:
             remove(leader if leader in others else others[-1], route)
             described_voters(stage, route)
         stage.check()
-
-
-SCENARIOS: dict[str, Callable[[Stage], None]] = {
-    "describe": describe,
-    "leaderships-return": leaderships_return,
-    "drain": drain,
-    "no-majority": no_majority,
-}
-
-
-def run(report: Report, options: Options, arrangement: str) -> None:
-    if arrangement not in ARRANGED:
-        return
-    with Stage(report, options, f"{arrangement}/quorum", is_isolated=False,
-               **ARRANGEMENTS[arrangement]) as stage:
-        for name, body in SCENARIOS.items():
-            stage.test(name, body)
-    with Stage(report, options, f"{arrangement}/tools", is_loaded=False, is_isolated=False,
-               kafka=NEWEST_KAFKA, **ARRANGEMENTS[arrangement]) as stage:
-        for body in (features, unregister, unregister_controller, forced_election,
-                     listed_reassignment):
-            stage.test(body.__name__.replace("_", "-"), body)
-    if arrangement == "combined":
-        with Stage(report, options, "combined/voters", is_isolated=False, kinds=CORELOGS,
-                   controller_kind=COMBINED, is_standalone=True) as stage:
-            stage.test("add-and-remove", change_voters)

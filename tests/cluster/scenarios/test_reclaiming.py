@@ -5,17 +5,14 @@ import shutil
 
 from confluent_kafka import KafkaError, Producer
 
-from tests.clients.suite.report import Report
-
-from .admin import PATIENCE_S, require, until
-from .client import client_settings
-from .growing import SingleNode
-from .launch import ARRANGEMENTS
-from .nodes import Node, scrape
-from .operating import corelog
-from .outages import MIB, RESERVED
-from .remedies import await_none, disk
-from .stage import Options, Stage
+from ..admin import PATIENCE_S, require, until
+from ..client import client_settings
+from ..commands import await_none, corelog
+from ..disks import MIB, RESERVED, disk
+from ..growing import SingleNode
+from ..nodes import Node, scrape
+from ..plans import staged
+from ..stage import Stage
 
 SETTINGS = {"log.cleaner.backoff.ms": 200, "log.retention.check.interval.ms": 1000,
             "log.segment.delete.delay.ms": 0, "log.segment.prewrite.bytes": 0}
@@ -23,6 +20,9 @@ VALUE = bytes(MIB // 4)
 KEYS = 8
 # Enough for a segment that is larger than the reserve.
 ROOM = 64 * MIB
+
+SINGLE = staged("reclaiming", "combined", is_checked=False, is_loaded=False, make=SingleNode,
+                settings=SETTINGS)
 
 
 class Writer:
@@ -48,37 +48,8 @@ class Writer:
         return not error
 
 
-def compaction(stage: Stage) -> None:
-    """The topic's active segment fills the disk twice."""
-    node = stage.cluster.broker(1)
-    stage.expect_errors(node, "disk is full", "no disk space")
-    writer = Writer(stage, "table", cleanup_policy="compact")
-    disk(node).leave(RESERVED + ROOM)
-    for _ in range(2):
-        assert not all(writer.write() for _ in range(4 * ROOM // len(VALUE))), "nothing is refused"
-        until(lambda: require(shutil.disk_usage(node.data).free > RESERVED + ROOM // 2,
-                              "compaction has freed no space"))
-        until(lambda: require(writer.write(), "producers are refused"))
-        await_none(stage, "disk_full")
-        printed = corelog(stage, r"consume table -f %k:%o\n")
-        found = dict(line.split(":") for line in printed.split())
-        assert found == writer.offsets, f"the keys are at {found}, not {writer.offsets}"
-    disk(node).free()
-
-
-def reclaimable(node: Node) -> float:
-    return sum(value for name, value in scrape(node).items()
-               if name.startswith("corelog_disk_reclaimable_bytes{"))
-
-
-def removed(node: Node) -> int:
-    try:
-        return sum(one.stat().st_size for one in node.data.glob("removed/**/*") if one.is_file())
-    except FileNotFoundError:
-        return removed(node)
-
-
-def spares(stage: Stage) -> None:
+@SINGLE
+def test_spares(stage: Stage) -> None:
     """The metric has the size of the recycled files, which are freed when space is short."""
     node = stage.cluster.broker(1)
     assert reclaimable(node) == 0, "a new node has spares"
@@ -96,8 +67,32 @@ def spares(stage: Stage) -> None:
     disk(node).free()
 
 
-def run(report: Report, options: Options) -> None:
-    with Stage(report, options, "combined/reclaiming", is_loaded=False, make=SingleNode,
-               settings=SETTINGS, **ARRANGEMENTS["combined"]) as stage:
-        for body in (spares, compaction):
-            stage.test(body.__name__, body, is_checked=False)
+def reclaimable(node: Node) -> float:
+    return sum(value for name, value in scrape(node).items()
+               if name.startswith("corelog_disk_reclaimable_bytes{"))
+
+
+def removed(node: Node) -> int:
+    try:
+        return sum(one.stat().st_size for one in node.data.glob("removed/**/*") if one.is_file())
+    except FileNotFoundError:
+        return removed(node)
+
+
+@SINGLE
+def test_compaction(stage: Stage) -> None:
+    """The topic's active segment fills the disk twice."""
+    node = stage.cluster.broker(1)
+    stage.expect_errors(node, "disk is full", "no disk space")
+    writer = Writer(stage, "table", cleanup_policy="compact")
+    disk(node).leave(RESERVED + ROOM)
+    for _ in range(2):
+        assert not all(writer.write() for _ in range(4 * ROOM // len(VALUE))), "nothing is refused"
+        until(lambda: require(shutil.disk_usage(node.data).free > RESERVED + ROOM // 2,
+                              "compaction has freed no space"))
+        until(lambda: require(writer.write(), "producers are refused"))
+        await_none(stage, "disk_full")
+        printed = corelog(stage, r"consume table -f %k:%o\n")
+        found = dict(line.split(":") for line in printed.split())
+        assert found == writer.offsets, f"the keys are at {found}, not {writer.offsets}"
+    disk(node).free()

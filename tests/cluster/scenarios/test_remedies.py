@@ -6,80 +6,49 @@ stop the clients for long.
 
 import contextlib
 import json
-import re
 import shutil
 import subprocess
 import time
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 from confluent_kafka import Consumer, Producer
 
-from tests.clients.suite.report import Report
+from .. import registry
+from ..admin import GROUP, PATIENCE_S, NotYet, require, until
+from ..client import client_settings
+from ..commands import (
+    CLUSTER,
+    ask,
+    await_finding,
+    await_health,
+    await_none,
+    corelog,
+    printed_command,
+)
+from ..disks import frozen, unwritable
+from ..faults import hosts, link
+from ..growing import ONE_REPLICA, SingleNode
+from ..nodes import CorelogNode, Node, kill_together
+from ..plans import staged
+from ..queues import Queue
+from ..records import await_write, expect_numbers, send_all
+from ..stage import Stage
+from ..voters import standby
+from ..watch import ask_status
+from ..workload import Workload
 
-from . import machine, registry
-from .admin import GROUP, PATIENCE_S, NotYet, require, until
-from .client import client_settings
-from .faults import hosts, link
-from .growing import SingleNode
-from .launch import ARRANGEMENTS
-from .machine import Disk
-from .nodes import CorelogNode, Node, kill_together
-from .operating import ask, corelog
-from .queues import Queue
-from .quorum import CLUSTER, UNHEALTHY, await_health
-from .scenarios import expect_numbers, send, send_all
-from .stage import Options, Stage
-from .voters import standby
-from .watch import ask_status
-from .workload import Workload
-
-ONE_REPLICA = {"offsets.topic.replication.factor": 1, "transaction.state.log.replication.factor": 1,
-               "transaction.state.log.min.isr": 1}
 SETTINGS = {"log.cleaner.backoff.ms": 200, "log.retention.check.interval.ms": 1000}
 # How long a transaction may outlive the longest timeout.
 LATE_TRANSACTION_S = 300
 RECENT_ENDS_S = 300
 THROTTLE = "leader.replication.throttled.rate=1000000"
 
-
-def await_finding(stage: Stage, kind: str, problem: str = "", remedy: str = "") -> Any:
-    """A finding of this kind that has these words."""
-    def attempt() -> Any:
-        exit_code, findings = ask_status(stage.cluster)
-        found = [one for one in findings
-                 if one["kind"] == kind and problem in one["problem"] and remedy in one["remedy"]]
-        stage.note(f"status has {findings}")
-        require(found, f"no {kind} with {problem!r} and {remedy!r} in {findings}")
-        assert exit_code == (UNHEALTHY if any(one["is_fault"] for one in findings) else 0), findings
-        return found[0]
-
-    return until(attempt, pause_s=1)
-
-
-def await_none(stage: Stage, kind: str, seconds: float = PATIENCE_S) -> None:
-    """Until the cluster is healthy, and has no note of this kind."""
-    def attempt() -> None:
-        exit_code, findings = ask_status(stage.cluster)
-        require(exit_code == 0 and all(one["kind"] != kind for one in findings), str(findings))
-
-    until(attempt, seconds, pause_s=1)
-
-
-def printed_command(finding: Any) -> str:
-    """The arguments of the first command in a remedy."""
-    return str(re.findall("`corelog (.*?)`", finding["remedy"])[0])
-
-
-def await_write(stage: Stage, topic: str, number: int) -> None:
-    until(lambda: require(send(stage, topic, range(number, number + 1)) == [0], "no write"))
-
-
-def disk(node: Node) -> Disk:
-    if not isinstance(node.disk, Disk):
-        raise node.disk
-    return node.disk
+LOADED = staged("remedies", "combined", is_light=True, settings=SETTINGS)
+# The workload's topics would be moved or elected too, or find no room.
+IDLE = staged("remedies-idle", "combined", is_loaded=False, settings=SETTINGS)
+SINGLE = staged("remedies-single", "combined", is_checked=False, is_loaded=False, make=SingleNode,
+                settings=SETTINGS | ONE_REPLICA)
 
 
 @contextlib.contextmanager
@@ -95,29 +64,8 @@ def misconfigured(node: Node, name: str, value: object) -> Iterator[None]:
     node.start()
 
 
-@contextlib.contextmanager
-def unwritable(stage: Stage, node: Node, path: Path) -> Iterator[None]:
-    """Writes to these files fail, also through open descriptors."""
-    assert path.is_relative_to(disk(node).point)
-    stage.expect_errors(node, "offline", "not permitted", "asks to be fenced")
-    machine.run("chattr", "-R", "+i", path)
-    try:
-        yield
-    finally:
-        machine.run("chattr", "-R", "-i", path)
-
-
-@contextlib.contextmanager
-def frozen(node: Node) -> Iterator[None]:
-    """Writes to the node's disk wait."""
-    machine.run("fsfreeze", "--freeze", disk(node).point)
-    try:
-        yield
-    finally:
-        machine.run("fsfreeze", "--unfreeze", disk(node).point)
-
-
-def failed_journal(stage: Stage) -> None:
+@LOADED
+def test_failed_journal(stage: Stage) -> None:
     node = stage.cluster.broker(1)
     with unwritable(stage, node, node.data / "journal"):
         await_finding(stage, "shard_offline", "broker 1", "repair the disk, and restart")
@@ -126,30 +74,18 @@ def failed_journal(stage: Stage) -> None:
     await_health(stage)
 
 
-def failed_directory(stage: Stage) -> None:
-    """The second directory of a broker is lost."""
-    node, topic = stage.cluster.broker(2), "spread"
-    second = node.data.with_name("second")
-    stage.expect_errors(node, "second", "offline")
-    node.stop()
-    node.settings["log.dirs"] = f"{node.data},{second}"
-    node.start()
-    stage.admin.create(topic, [(2, 1, 3)] * 4)
-    send_all(stage, topic, range(3))
-    node.stop()
-    shutil.rmtree(second)
-    node.start()
-    await_finding(stage, "directory_failed", str(second), "`corelog format --ignore-formatted`")
-    node.stop()
-    assert isinstance(node, CorelogNode)
-    node.format(stage.cluster.id, "--ignore-formatted")
-    node.start()
+@LOADED
+def test_hung_disk(stage: Stage) -> None:
+    node = standby(stage)
+    stage.expect_errors(node, "asks to be fenced")
+    with frozen(node):
+        await_finding(stage, "voter_lagging", f"voter {node.id}", "check its disk")
+        await_finding(stage, "broker_fenced", f"broker {node.id}", "check its disk")
     await_health(stage)
-    await_write(stage, topic, 3)
-    stage.admin.delete(topic)
 
 
-def offline_replica(stage: Stage) -> None:
+@LOADED
+def test_offline_replica(stage: Stage) -> None:
     """The only replica loses its files, and gets them back."""
     node, topic = stage.cluster.broker(3), "sole"
     stage.expect_errors(node, "offline")
@@ -171,16 +107,24 @@ def offline_replica(stage: Stage) -> None:
     stage.admin.delete(topic)
 
 
-def hung_disk(stage: Stage) -> None:
-    node = standby(stage)
-    stage.expect_errors(node, "asks to be fenced")
-    with frozen(node):
-        await_finding(stage, "voter_lagging", f"voter {node.id}", "check its disk")
-        await_finding(stage, "broker_fenced", f"broker {node.id}", "check its disk")
+@LOADED
+def test_waiting_election(stage: Stage) -> None:
+    """All nodes crash, and only one of two replicas returns."""
+    *others, late = stage.cluster.brokers
+    stage.admin.create("pair", [(1, late.id)], min_insync_replicas=2)
+    send_all(stage, "pair", range(3))
+    kill_together(stage.cluster.nodes)
+    stage.cluster.start_all(others)
+    await_finding(stage, "election_waiting", "pair-0", "start the missing brokers")
+    late.start()
     await_health(stage)
+    await_write(stage, "pair", 3)
+    expect_numbers(stage, "pair", list(range(4)))
+    stage.admin.delete("pair")
 
 
-def unclean_election(stage: Stage) -> None:
+@IDLE
+def test_unclean_election(stage: Stage) -> None:
     """Only a stale replica runs."""
     first, second, topic = stage.cluster.broker(1), stage.cluster.broker(2), "stale"
     stage.admin.create(topic, [(1, 2)], min_insync_replicas=1)
@@ -199,22 +143,20 @@ def unclean_election(stage: Stage) -> None:
     stage.admin.delete(topic)
 
 
-def waiting_election(stage: Stage) -> None:
-    """All nodes crash, and only one of two replicas returns."""
-    *others, late = stage.cluster.brokers
-    stage.admin.create("pair", [(1, late.id)], min_insync_replicas=2)
-    send_all(stage, "pair", range(3))
-    kill_together(stage.cluster.nodes)
-    stage.cluster.start_all(others)
-    await_finding(stage, "election_waiting", "pair-0", "start the missing brokers")
-    late.start()
+@LOADED
+def test_unregistered_broker(stage: Stage) -> None:
+    node = stage.cluster.broker(3)
+    node.stop()
+    await_finding(stage, "broker_fenced", "broker 3", "start it")
+    stage.cluster.tool(CLUSTER, "unregister", "--bootstrap-server", stage.cluster.bootstrap,
+                       "--id", "3")
+    await_finding(stage, "broker_unregistered", "broker 3", "start it")
+    node.start()
     await_health(stage)
-    await_write(stage, "pair", 3)
-    expect_numbers(stage, "pair", list(range(4)))
-    stage.admin.delete("pair")
 
 
-def cut_off_broker(stage: Stage) -> None:
+@LOADED
+def test_cut_off_broker(stage: Stage) -> None:
     """The operator asks a broker that reaches no other node."""
     node = standby(stage)
     link(node).cut(hosts(stage.cluster.nodes, node))
@@ -230,18 +172,8 @@ def cut_off_broker(stage: Stage) -> None:
     await_health(stage)
 
 
-def unregistered_broker(stage: Stage) -> None:
-    node = stage.cluster.broker(3)
-    node.stop()
-    await_finding(stage, "broker_fenced", "broker 3", "start it")
-    stage.cluster.tool(CLUSTER, "unregister", "--bootstrap-server", stage.cluster.bootstrap,
-                       "--id", "3")
-    await_finding(stage, "broker_unregistered", "broker 3", "start it")
-    node.start()
-    await_health(stage)
-
-
-def kept_tombstones(stage: Stage) -> None:
+@LOADED
+def test_kept_tombstones(stage: Stage) -> None:
     node, topic = stage.cluster.broker(3), "table"
     stage.admin.create(topic, [(1, 2, 3)], cleanup_policy="compact", segment_ms=200,
                        delete_retention_ms=1, min_cleanable_dirty_ratio=0.001)
@@ -260,9 +192,20 @@ def kept_tombstones(stage: Stage) -> None:
     stage.admin.delete(topic)
 
 
-def fetch_sessions(stage: Stage) -> None:
+@LOADED
+def test_throttles(stage: Stage) -> None:
+    corelog(stage, f"config set broker all {THROTTLE}")
+    corelog(stage, printed_command(await_finding(stage, "throttle")).replace("ID|", ""))
+    await_none(stage, "throttle")
+    corelog(stage, f"config set broker all {THROTTLE} replication.throttle.temporary=1000000")
+    corelog(stage, printed_command(await_finding(stage, "leftover_throttle")))
+    await_none(stage, "leftover_throttle")
+
+
+@staged("remedies", "java-leads", is_loaded=False)
+def test_fetch_sessions(stage: Stage) -> None:
     leader, slots = stage.cluster.broker(1), "max.incremental.fetch.session.cache.slots"
-    workload = Workload(stage.admin, stage.options.per_tick, is_light=True)
+    workload = Workload(stage.admin, is_light=True)
     with contextlib.closing(workload):
         workload.start()
         with misconfigured(leader, slots, 0):
@@ -274,16 +217,8 @@ def fetch_sessions(stage: Stage) -> None:
         workload.finish()
 
 
-def replica_memory(stage: Stage) -> None:
-    stage.admin.create("held", [(3,)])
-    with misconfigured(stage.cluster.broker(3), "replica.memory.bytes", "1KiB"):
-        await_finding(stage, "replica_memory_exceeded", "broker 3", "raise replica.memory.bytes")
-    await_none(stage, "replica_memory_exceeded")
-    stage.admin.create("further", [(3,)])
-    await_write(stage, "further", 0)
-
-
-def racks(stage: Stage) -> None:
+@IDLE
+def test_racks(stage: Stage) -> None:
     node = stage.cluster.broker(2)
     stage.admin.create("crowded", [(1, 2)])
     with misconfigured(node, "broker.rack", None):
@@ -295,27 +230,29 @@ def racks(stage: Stage) -> None:
     await_write(stage, "crowded", 0)
 
 
-def hanging_transaction(stage: Stage) -> None:
-    """The limit falls below the timeout of an open transaction, which nobody ends."""
-    topic, name = "blocked", "forgotten"
-    stage.admin.create(topic, [(1,)])
-    producer = Producer(client_settings(stage.cluster, name) | {
-        "transactional.id": name, "transaction.timeout.ms": 900_000})
-    producer.init_transactions(PATIENCE_S)
-    producer.begin_transaction()
-    producer.produce(topic, b"", b"0")
-    assert producer.flush(PATIENCE_S) == 0
-    send_all(stage, topic, range(1, 2))
-    with misconfigured(stage.cluster.broker(1), "transaction.max.timeout.ms", 1000):
-        time.sleep(LATE_TRANSACTION_S)
-        finding = await_finding(stage, "transaction_hanging", f"{topic}-0", "transaction abort")
-        assert name in corelog(stage, printed_command(finding))
-        corelog(stage, f"transaction abort --id {name}")
-        await_health(stage)
-        expect_numbers(stage, topic, [1])
+@IDLE
+def test_replica_memory(stage: Stage) -> None:
+    stage.admin.create("held", [(3,)])
+    with misconfigured(stage.cluster.broker(3), "replica.memory.bytes", "1KiB"):
+        await_finding(stage, "replica_memory_exceeded", "broker 3", "raise replica.memory.bytes")
+    await_none(stage, "replica_memory_exceeded")
+    stage.admin.create("further", [(3,)])
+    await_write(stage, "further", 0)
 
 
-def delayed_letters(stage: Stage) -> None:
+@SINGLE
+def test_missing_internal_topic(stage: Stage) -> None:
+    with misconfigured(stage.cluster.broker(1), "offsets.topic.replication.factor", 3):
+        consumer = Consumer(client_settings(stage.cluster, "early") | {"group.id": "early"})
+        consumer.subscribe(["any"])
+        await_finding(stage, "internal_topic_missing", "__consumer_offsets", "lower the")
+    stage.admin.coordinator("early", GROUP)
+    consumer.close()
+    await_health(stage)
+
+
+@IDLE
+def test_delayed_letters(stage: Stage) -> None:
     """The only replica of the dead-letter topic is down."""
     node = stage.cluster.broker(3)
     queue = Queue(stage.admin, kinds=["librdkafka"], has_letters=True)
@@ -332,17 +269,8 @@ def delayed_letters(stage: Stage) -> None:
         queue.check_letters()
 
 
-def missing_internal_topic(stage: Stage) -> None:
-    with misconfigured(stage.cluster.broker(1), "offsets.topic.replication.factor", 3):
-        consumer = Consumer(client_settings(stage.cluster, "early") | {"group.id": "early"})
-        consumer.subscribe(["any"])
-        await_finding(stage, "internal_topic_missing", "__consumer_offsets", "lower the")
-    stage.admin.coordinator("early", GROUP)
-    consumer.close()
-    await_health(stage)
-
-
-def failed_coordinator(stage: Stage) -> None:
+@SINGLE
+def test_failed_coordinator(stage: Stage) -> None:
     """The only copy of a committed offset is damaged."""
     node, reset = stage.cluster.broker(1), "group reset harmed --topic read --to earliest"
     stage.expect_errors(node, "__consumer_offsets")
@@ -361,7 +289,8 @@ def failed_coordinator(stage: Stage) -> None:
     corelog(stage, reset)
 
 
-def failing_services(stage: Stage) -> None:
+@SINGLE
+def test_failing_services(stage: Stage) -> None:
     """The binary loses its permission to run before the registry's first client comes."""
     node = stage.cluster.broker(1)
     assert isinstance(node, CorelogNode)
@@ -385,6 +314,27 @@ def failing_services(stage: Stage) -> None:
     await_none(stage, "services", RECENT_ENDS_S + PATIENCE_S)
 
 
+@SINGLE
+def test_hanging_transaction(stage: Stage) -> None:
+    """The limit falls below the timeout of an open transaction, which nobody ends."""
+    topic, name = "blocked", "forgotten"
+    stage.admin.create(topic, [(1,)])
+    producer = Producer(client_settings(stage.cluster, name) | {
+        "transactional.id": name, "transaction.timeout.ms": 900_000})
+    producer.init_transactions(PATIENCE_S)
+    producer.begin_transaction()
+    producer.produce(topic, b"", b"0")
+    assert producer.flush(PATIENCE_S) == 0
+    send_all(stage, topic, range(1, 2))
+    with misconfigured(stage.cluster.broker(1), "transaction.max.timeout.ms", 1000):
+        time.sleep(LATE_TRANSACTION_S)
+        finding = await_finding(stage, "transaction_hanging", f"{topic}-0", "transaction abort")
+        assert name in corelog(stage, printed_command(finding))
+        corelog(stage, f"transaction abort --id {name}")
+        await_health(stage)
+        expect_numbers(stage, topic, [1])
+
+
 def write_large_schema(producer: Producer, number: int) -> None:
     """A record of another registry, with a field that is far larger in memory than on the disk."""
     place = {"subject": f"large-{number}", "version": 1}
@@ -395,7 +345,8 @@ def write_large_schema(producer: Producer, number: int) -> None:
     assert producer.flush(PATIENCE_S) == 0
 
 
-def services_memory(stage: Stage) -> None:
+@SINGLE
+def test_services_memory(stage: Stage) -> None:
     """The schemas outgrow the memory of the registry's process."""
     node, setting = stage.cluster.broker(1), "services.memory.bytes"
     registry.enable(node)
@@ -423,32 +374,25 @@ def services_memory(stage: Stage) -> None:
     await_none(stage, "registry_memory")
 
 
-def throttles(stage: Stage) -> None:
-    corelog(stage, f"config set broker all {THROTTLE}")
-    corelog(stage, printed_command(await_finding(stage, "throttle")).replace("ID|", ""))
-    await_none(stage, "throttle")
-    corelog(stage, f"config set broker all {THROTTLE} replication.throttle.temporary=1000000")
-    corelog(stage, printed_command(await_finding(stage, "leftover_throttle")))
-    await_none(stage, "leftover_throttle")
-
-
-def run(report: Report, options: Options) -> None:
-    loaded = (failed_journal, hung_disk, offline_replica, waiting_election, unregistered_broker,
-              cut_off_broker, kept_tombstones, throttles, failed_directory)
-    # The workload's topics would be moved or elected too, or find no room.
-    idle = (unclean_election, racks, replica_memory, delayed_letters)
-    for name, bodies in (("combined/remedies", loaded), ("combined/remedies/idle", idle)):
-        with Stage(report, options, name, is_loaded=bodies is loaded, is_light=True,
-                   settings=SETTINGS, **ARRANGEMENTS["combined"]) as stage:
-            for body in bodies:
-                stage.test(body.__name__.replace("_", "-"), body)
-    with Stage(report, options, "combined/remedies/single", is_loaded=False, make=SingleNode,
-               settings=SETTINGS | ONE_REPLICA, **ARRANGEMENTS["combined"]) as stage:
-        stage.test("missing-internal-topic", missing_internal_topic, is_checked=False)
-        stage.test("failed-coordinator", failed_coordinator, is_checked=False)
-        stage.test("failing-services", failing_services, is_checked=False)
-        stage.test("hanging-transaction", hanging_transaction, is_checked=False)
-        stage.test("services-memory", services_memory, is_checked=False)
-    with Stage(report, options, "java-leads/remedies", is_loaded=False,
-               **ARRANGEMENTS["java-leads"]) as stage:
-        stage.test("fetch-sessions", fetch_sessions)
+@LOADED
+def test_failed_directory(stage: Stage) -> None:
+    """The second directory of a broker is lost."""
+    node, topic = stage.cluster.broker(2), "spread"
+    second = node.data.with_name("second")
+    stage.expect_errors(node, "second", "offline")
+    node.stop()
+    node.settings["log.dirs"] = f"{node.data},{second}"
+    node.start()
+    stage.admin.create(topic, [(2, 1, 3)] * 4)
+    send_all(stage, topic, range(3))
+    node.stop()
+    shutil.rmtree(second)
+    node.start()
+    await_finding(stage, "directory_failed", str(second), "`corelog format --ignore-formatted`")
+    node.stop()
+    assert isinstance(node, CorelogNode)
+    node.format(stage.cluster.id, "--ignore-formatted")
+    node.start()
+    await_health(stage)
+    await_write(stage, topic, 3)
+    stage.admin.delete(topic)

@@ -4,20 +4,19 @@ import subprocess
 
 from confluent_kafka import Producer
 
-from tests.clients.suite.report import Report
+from .. import machine, voters
+from ..admin import PATIENCE_S
+from ..client import client_settings
+from ..commands import ask, await_finding, await_health, command, corelog, printed_command
+from ..disks import damage, disk, evict, segments, unwritable
+from ..faults import hosts, link
+from ..nodes import Node
+from ..plans import staged
+from ..records import send_all
+from ..stage import Stage
+from .repairs import RECORDS, SETTINGS, create, expect_service
 
-from . import machine, voters
-from .admin import PATIENCE_S
-from .client import client_settings
-from .faults import hosts, link
-from .launch import ARRANGEMENTS
-from .nodes import Node
-from .operating import ask, command, corelog
-from .quorum import await_health
-from .remedies import await_finding, disk, printed_command, unwritable
-from .replica_remedies import RECORDS, SETTINGS, create, damage, evict, expect_service, segments
-from .scenarios import send_all
-from .stage import Options, Stage
+IDLE = staged("repairs", "combined", is_loaded=False, settings=SETTINGS)
 
 
 def prepare_follower(stage: Stage, topic: str) -> Node:
@@ -28,7 +27,8 @@ def prepare_follower(stage: Stage, topic: str) -> Node:
     return node
 
 
-def failing_fetch(stage: Stage) -> None:
+@IDLE
+def test_failing_fetch(stage: Stage) -> None:
     topic = "unreached"
     node = prepare_follower(stage, topic)
     ports = ", ".join(str(one.port) for one in stage.cluster.brokers)
@@ -40,7 +40,8 @@ def failing_fetch(stage: Stage) -> None:
     expect_service(stage, topic)
 
 
-def full_disk(stage: Stage) -> None:
+@IDLE
+def test_full_disk(stage: Stage) -> None:
     topic = "cramped"
     node = prepare_follower(stage, topic)
     stage.expect_errors(node, "disk is full", "no disk space")
@@ -53,7 +54,8 @@ def full_disk(stage: Stage) -> None:
     expect_service(stage, topic)
 
 
-def failing_disk(stage: Stage) -> None:
+@IDLE
+def test_failing_disk(stage: Stage) -> None:
     """No file can be created in the replica's directory."""
     topic = "unwritten"
     node = prepare_follower(stage, topic)
@@ -71,7 +73,8 @@ def failing_disk(stage: Stage) -> None:
     expect_service(stage, topic)
 
 
-def open_transaction(stage: Stage) -> None:
+@IDLE
+def test_open_transaction(stage: Stage) -> None:
     """No replica has record 1, and its skip must wait for the transaction of record 0."""
     nodes, topic, name = stage.cluster.brokers[:2], "undecided", "forgotten"
     stage.admin.create(topic, [[node.id for node in nodes]], segment_ms=1, min_insync_replicas=2)
@@ -97,10 +100,3 @@ def open_transaction(stage: Stage) -> None:
     corelog(stage, f"transaction abort --id {owner['id']}")
     await_health(stage)
     expect_service(stage, topic, first=2)
-
-
-def run(report: Report, options: Options) -> None:
-    with Stage(report, options, "combined/remedies/repairs", is_loaded=False, settings=SETTINGS,
-               **ARRANGEMENTS["combined"]) as stage:
-        for body in (failing_fetch, full_disk, failing_disk, open_transaction):
-            stage.test(body.__name__.replace("_", "-"), body)

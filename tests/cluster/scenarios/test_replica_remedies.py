@@ -6,62 +6,24 @@ from pathlib import Path
 from subprocess import check_output
 from typing import Any
 
-from tests.clients.suite.report import Report
+from .. import machine
+from ..admin import PATIENCE_S, require, until
+from ..commands import ask, await_finding, await_health, await_none, corelog, printed_command
+from ..disks import damage, disk, evict, frozen, segments
+from ..faults import hosts, link
+from ..nodes import Node, kill_together
+from ..plans import staged
+from ..records import await_write, expect_numbers
+from ..stage import Stage
+from .repairs import RECORDS, SETTINGS, create, expect_service
 
-from . import machine, replicas
-from .admin import PATIENCE_S, require, until
-from .faults import hosts, link
-from .launch import ARRANGEMENTS
-from .nodes import Node, kill_together
-from .operating import ask, corelog
-from .quorum import await_health
-from .remedies import await_finding, await_none, await_write, disk, frozen, printed_command
-from .scenarios import expect_numbers, send_all
-from .stage import Options, Stage
-
-SETTINGS = {"log.comparison.timeout.ms": 2000, "log.scrub.period.ms": 5000}
-RECORDS = 3
-
-
-def create(stage: Stage, topic: str, *nodes: Node) -> None:
-    """Each record has a segment of its own."""
-    stage.admin.create(topic, [[node.id for node in nodes]], segment_ms=1, min_insync_replicas=2)
-    for number in range(RECORDS):
-        send_all(stage, topic, range(number, number + 1))
-
-
-def segments(stage: Stage, node: Node, topic: str) -> list[Path]:
-    return sorted(node.data.glob(f"topics/{ask(stage, f'topic describe {topic}')['id']}/0/*.log"))
+IDLE = staged("replicas", "combined", is_loaded=False, settings=SETTINGS)
 
 
 def dumped_keys(stage: Stage, path: Path) -> list[int]:
     text = check_output([stage.cluster.binary, "log", "dump", "--records", path], text=True,
                         timeout=PATIENCE_S)
     return [int(key) for key in re.findall(r' key="(\d+)"', text)]
-
-
-def expect_service(stage: Stage, topic: str, first: int = 0) -> None:
-    """Every replica serves the records from `first` on, and a new one."""
-    await_write(stage, topic, RECORDS)
-    expect_numbers(stage, topic, list(range(first, RECORDS + 1)))
-    stage.admin.delete(topic)
-
-
-def evict(stage: Stage, topic: str, *nodes: Node) -> None:
-    """The records leave the journal and the memory, so that the nodes notice and log damage."""
-    for node in nodes:
-        stage.expect_errors(node, f"{topic}-0")
-        node.stop()
-        node.start()
-        stage.admin.settle()
-
-
-def damage(*paths: Path) -> None:
-    """Changes the first record of each segment."""
-    for path in paths:
-        with open(path, "r+b") as file:
-            file.seek(replicas.HEADER.size)
-            file.write(b"\xff")
 
 
 def block_repair(stage: Stage, topic: str, *absent: Node) -> Any:
@@ -75,7 +37,8 @@ def block_repair(stage: Stage, topic: str, *absent: Node) -> Any:
     return await_finding(stage, "repair_blocked", f"{topic}-0", "start the brokers of the other")
 
 
-def blocked_repair(stage: Stage) -> None:
+@IDLE
+def test_blocked_repair(stage: Stage) -> None:
     sound = stage.cluster.broker(3)
     block_repair(stage, "repaired", sound)
     sound.start()
@@ -83,7 +46,8 @@ def blocked_repair(stage: Stage) -> None:
     expect_service(stage, "repaired")
 
 
-def impossible_repair(stage: Stage) -> None:
+@IDLE
+def test_impossible_repair(stage: Stage) -> None:
     corelog(stage, printed_command(block_repair(stage, "skipped")))
     await_health(stage)
     expect_service(stage, "skipped", first=1)
@@ -117,7 +81,8 @@ def remove_old_log(stage: Stage, node: Node, kind: str) -> None:
     await_none(stage, kind)
 
 
-def kept_old_log(stage: Stage) -> None:
+@IDLE
+def test_kept_old_log(stage: Stage) -> None:
     """The old log outlives its replica, as after a crash between their two removals."""
     node, topic = stage.cluster.broker(3), "moved"
     old = interrupt_rebuild(stage, topic, node)
@@ -133,7 +98,8 @@ def kept_old_log(stage: Stage) -> None:
     expect_service(stage, topic)
 
 
-def uncompared_old_log(stage: Stage) -> None:
+@IDLE
+def test_uncompared_old_log(stage: Stage) -> None:
     node, topic = stage.cluster.broker(3), "rebuilt"
     (interrupt_rebuild(stage, topic, node) / "log.outline").unlink()
     stage.expect_errors(node, "may lack committed records")
@@ -153,7 +119,8 @@ def replay_journal(stage: Stage, node: Node, copy: Path) -> None:
     link(node).heal()
 
 
-def unconfirmed_election(stage: Stage) -> None:
+@IDLE
+def test_unconfirmed_election(stage: Stage) -> None:
     """A broker with a rolled-back disk is elected. The other broker's copy has the lost record."""
     (restored, other, late), topic = stage.cluster.brokers, "doubted"
     create(stage, topic, restored, late)
@@ -179,11 +146,3 @@ def unconfirmed_election(stage: Stage) -> None:
     active.stop()
     active.start()
     await_none(stage, "election_unconfirmed")
-
-
-def run(report: Report, options: Options) -> None:
-    with Stage(report, options, "combined/remedies/replicas", is_loaded=False, settings=SETTINGS,
-               **ARRANGEMENTS["combined"]) as stage:
-        for body in (blocked_repair, impossible_repair, kept_old_log, uncompared_old_log,
-                     unconfirmed_election):
-            stage.test(body.__name__.replace("_", "-"), body)

@@ -1,17 +1,16 @@
 """With every disk at its reserve, only producers stop."""
 
+
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
-from tests.clients.suite.report import Report
-
-from .admin import PATIENCE_S, require, until
-from .client import INDEXES, SPREAD_REPLICAS, client_settings
-from .launch import ARRANGEMENTS
-from .machine import Disk
-from .queue_faults import QUEUE_SETTINGS
-from .queues import REJECT_EVERY, Queue
-from .scenarios import send
-from .stage import Options, Stage
+from ..admin import PATIENCE_S, require, until
+from ..client import INDEXES, SPREAD_REPLICAS, client_settings
+from ..machine import Disk
+from ..plans import staged
+from ..queue_stage import QUEUE_SETTINGS
+from ..queues import REJECT_EVERY, Queue
+from ..records import send
+from ..stage import Stage
 
 # A little below `disk.reserve.bytes`. A follower that a busy machine has dropped from the ISR may
 # use only an eighth of the reserve to catch up.
@@ -49,7 +48,8 @@ def read_and_commit(stage: Stage) -> None:
         consumer.close()
 
 
-def all_disks(stage: Stage) -> None:
+@staged("reserve", "combined", quick=True, is_loaded=False, settings=QUEUE_SETTINGS)
+def test_all_disks(stage: Stage) -> None:
     disks = []
     for broker in stage.cluster.brokers:
         if not isinstance(broker.disk, Disk):
@@ -89,9 +89,3 @@ def all_disks(stage: Stage) -> None:
     for disk in disks:
         disk.free()
     until(lambda: require(send(stage, "probe", range(1)) == [0], "producers are refused"))
-
-
-def run(report: Report, options: Options) -> None:
-    with Stage(report, options, "combined/reserve", is_loaded=False, settings=QUEUE_SETTINGS,
-               **ARRANGEMENTS["combined"]) as stage:
-        stage.test("all-disks", all_disks)

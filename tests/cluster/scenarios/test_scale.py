@@ -1,37 +1,22 @@
-"""The fencing of a broker with 50,000 partitions. It needs a release build, and --long."""
+"""The fencing of a broker with 50,000 partitions. It needs a release build."""
 
 import time
 
-from tests.clients.suite.report import Report, say
+from tests.clients.suite.report import say
 
-from .admin import PATIENCE_S, require, until
-from .launch import ARRANGEMENTS
-from .nodes import Node, scrape
-from .stage import Options, Stage
+from ..admin import await_leaders, total
+from ..plans import staged
+from ..stage import Stage
 
 TOPICS, PARTITIONS = 10, 5_000
 # A step with too much work stalls in every round; one that the machine has slowed down does not.
 ROUNDS = 3
 
 
-def total(node: Node, metric: str) -> float:
-    values = [value for name, value in scrape(node).items() if name.split("{")[0] == metric]
-    assert values, f"{node} has no {metric}"
-    return sum(values)
-
-
-def await_leaders(nodes: list[Node], count: int, under_replicated: int) -> None:
-    """Asks for metrics, since decoding the Metadata response would take most of the processor."""
-    def attempt() -> None:
-        for metric, expected in (("leadercount", count),
-                                 ("underreplicatedpartitions", under_replicated)):
-            found = sum(total(node, f"kafka_server_replicamanager_{metric}") for node in nodes)
-            require(found == expected, f"{metric} is {found}, not {expected}")
-
-    until(attempt, 5 * PATIENCE_S, pause_s=1)
-
-
-def fence(stage: Stage) -> None:
+@staged("scale", "combined", is_checked=False, is_loaded=False, is_isolated=False, settings={},
+        corelog_settings={"memory.per.core": "1GiB", "replica.lag.time.max.ms": 30_000,
+                          "replica.socket.timeout.ms": 30_000})
+def test_fencing(stage: Stage) -> None:
     """Broker 1 leads every partition, and the other two follow half each."""
     victim, *others = stage.cluster.brokers
     count, stalled = TOPICS * PARTITIONS, 0
@@ -54,11 +39,3 @@ def fence(stage: Stage) -> None:
         stalled += 1
         victim.start()
     raise AssertionError(f"a shard has stalled in each of {stalled} rounds; its log names the step")
-
-
-def run(report: Report, options: Options) -> None:
-    with Stage(report, options, "combined/scale", is_loaded=False, is_isolated=False, settings={},
-               corelog_settings={"memory.per.core": "1GiB", "replica.lag.time.max.ms": 30_000,
-                                 "replica.socket.timeout.ms": 30_000},
-               **ARRANGEMENTS["combined"]) as stage:
-        stage.test("fencing", fence, is_checked=False)

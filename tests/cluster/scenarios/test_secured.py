@@ -1,56 +1,23 @@
 """Secured clusters: new certificates, SASL beside Apache Kafka, and securing a running cluster."""
 
-import signal
-import ssl
 from collections.abc import Callable
 
-from tests.clients.suite.report import Report
 from tests.cluster.ports import free_port
 
-from .admin import NotYet, ask, connect, require, until
-from .client import LEDGER, SPREAD_REPLICAS
-from .launch import ARRANGEMENTS
-from .nodes import CorelogNode, Node, Settings
-from .scenarios import rolling_restart
-from .security import AUTHORIZER, CLIENT, NODE, STRANGER, Security
-from .stage import Options, Stage
-from .workload import Ledger, Workload
+from ..admin import NotYet, ask, connect, until
+from ..client import LEDGER, SPREAD_REPLICAS
+from ..launch import ARRANGEMENTS
+from ..nodes import Node, Settings
+from ..plans import staged
+from ..security import AUTHORIZER, CLIENT, STRANGER, Security
+from ..stage import Stage
+from ..workload import Ledger, Workload
+from .shared import rolling_restart, security_of, swap_certificates
 
 TOPIC_AUTHORIZATION_FAILED = 29
 ALLOW_EVERYONE = "allow.everyone.if.no.acl.found"
 
-
-def security_of(stage: Stage) -> Security:
-    assert stage.cluster.security is not None
-    return stage.cluster.security
-
-
-def await_certificate(node: Node, to_controller: bool, expected: bytes) -> None:
-    def attempt() -> None:
-        try:
-            with connect(node, to_controller) as connection:
-                assert isinstance(connection, ssl.SSLSocket)
-                served = connection.getpeercert(binary_form=True)
-        except OSError as error:
-            raise AssertionError(f"{node} refuses a connection: {error}") from error
-        require(served == expected, f"{node} has its old certificate")
-
-    until(attempt)
-
-
-def swap_certificates(stage: Stage) -> None:
-    """Corelog's nodes with an odd id get SIGHUP, and the others notice the file themselves."""
-    cluster, security = stage.cluster, security_of(stage)
-    nodes = [node for node in cluster.nodes if isinstance(node, CorelogNode)]
-    issued = [security.issue(security.keystore(f"{NODE}-{node.id}"), NODE, node.host)
-              for node in nodes]
-    for node, certificate in zip(nodes, issued, strict=True):
-        if node.id % 2:
-            node.send(signal.SIGHUP)
-        for to_controller, role in ((False, cluster.brokers), (True, cluster.controllers)):
-            if node in role:
-                await_certificate(node, to_controller, certificate)
-        stage.note(f"{node} has a new certificate")
+SASL = staged("sasl", *ARRANGEMENTS, is_isolated=False, security="SASL_SSL")
 
 
 def create_as(stage: Stage, user: str, node: Node, topic: str) -> int:
@@ -68,7 +35,8 @@ def create_as(stage: Stage, user: str, node: Node, topic: str) -> int:
     return until(attempt)
 
 
-def forwarding(stage: Stage) -> None:
+@SASL
+def test_forwarding(stage: Stage) -> None:
     """Every broker is a super user, so a denial shows that the controller has the client's name."""
     for node in stage.cluster.brokers:
         codes = [create_as(stage, user, node, "forwarded") for user in (CLIENT, STRANGER)]
@@ -76,6 +44,16 @@ def forwarding(stage: Stage) -> None:
         with connect(node, tls=security_of(stage).context(STRANGER)) as connection:
             topics = ask(node, "Metadata", 9, over=connection, topics=None).topics
         assert not topics, f"{node} shows a stranger {[one.name for one in topics]}"
+
+
+@SASL
+def test_swap_certificates(stage: Stage) -> None:
+    swap_certificates(stage)
+
+
+@SASL
+def test_rolling_restart(stage: Stage) -> None:
+    rolling_restart(stage)
 
 
 def roll(stage: Stage, load: Ledger | Workload, change: Callable[[Node], Settings]) -> None:
@@ -120,7 +98,8 @@ def switch(stage: Stage) -> Settings:
             "inter.broker.listener.name": "SECURE"}
 
 
-def secure_while_running(stage: Stage) -> None:
+@staged("securing", "combined", is_loaded=False, is_isolated=False)
+def test_secure_while_running(stage: Stage) -> None:
     """The steps of docs/security.md, with a client on each listener while it is open."""
     admin, old = stage.admin, Ledger(stage.cluster, "plaintext", len(SPREAD_REPLICAS))
     admin.create(old.topic, SPREAD_REPLICAS, min_insync_replicas=2)
@@ -128,7 +107,7 @@ def secure_while_running(stage: Stage) -> None:
     load = None
     try:
         add_secure_listeners(stage, old)
-        load = Workload(admin, stage.options.per_tick)
+        load = Workload(admin)
         load.start()
         roll(stage, load, lambda _: switch(stage))
         old.finish()
@@ -138,21 +117,10 @@ def secure_while_running(stage: Stage) -> None:
         assert create_as(stage, STRANGER, admin.any_broker(), LEDGER + "-2") == 0
         admin.grant(CLIENT)
         roll(stage, load, lambda _: {ALLOW_EVERYONE: None})
-        forwarding(stage)
+        test_forwarding(stage)
         old.check(admin)
         load.finish()
     finally:
         old.over.set()
         if load is not None:
             load.close()
-
-
-def run(report: Report, options: Options, arrangement: str) -> None:
-    with Stage(report, options, f"{arrangement}/sasl", is_isolated=False, security="SASL_SSL",
-               **ARRANGEMENTS[arrangement]) as stage:
-        for body in (forwarding, swap_certificates, rolling_restart):
-            stage.test(body.__name__.replace("_", "-"), body)
-    if arrangement == "combined":
-        with Stage(report, options, "combined/securing", is_loaded=False, is_isolated=False,
-                   **ARRANGEMENTS[arrangement]) as stage:
-            stage.test("while-running", secure_while_running)

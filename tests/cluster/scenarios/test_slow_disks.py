@@ -9,16 +9,15 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from tests.clients.python.protocol import Unsupported
-from tests.clients.suite.report import Report
 
-from . import machine
-from .admin import require, until
-from .launch import ARRANGEMENTS
-from .nodes import Node, scrape
-from .processes import spawn
-from .remedies import await_finding, await_none
-from .stage import Options, Stage
-from .workload import Ledger
+from .. import machine
+from ..admin import require, until
+from ..commands import await_finding, await_none
+from ..nodes import Node, scrape
+from ..plans import staged
+from ..processes import spawn
+from ..stage import Stage
+from ..workload import Ledger
 
 MIB = 1 << 20
 DISK_BYTES = 8 << 30
@@ -100,7 +99,8 @@ def fill(stage: Stage, node: Node, topic: str, mib: int) -> None:
     ledger.finish()
 
 
-def slow_sync(stage: Stage) -> None:
+@staged("slow-sync", "combined", is_checked=False, is_loaded=False)
+def test_slow_sync(stage: Stage) -> None:
     """Another program has minutes of writes in the page cache."""
     with slow_broker(stage) as (node, disk, ledger):
         disk.throttle()
@@ -115,7 +115,8 @@ def slow_sync(stage: Stage) -> None:
         await_none(stage, "slow_sync")
 
 
-def deletion_backlog(stage: Stage) -> None:
+@staged("deletion-backlog", "combined", is_checked=False, is_loaded=False)
+def test_deletion_backlog(stage: Stage) -> None:
     """The discards would take nine minutes."""
     with slow_broker(stage) as (node, disk, _):
         topics = {"small": 64, "large": 2200}
@@ -137,10 +138,3 @@ def deletion_backlog(stage: Stage) -> None:
         machine.run("mount", "-o", "remount,nodiscard", disk.point)
         until(lambda: require(backlog() == 0, "the backlog stays"))
         await_none(stage, "deletion_backlog")
-
-
-def run(report: Report, options: Options) -> None:
-    for body in (slow_sync, deletion_backlog):
-        with Stage(report, options, "combined/remedies/disks", is_loaded=False,
-                   **ARRANGEMENTS["combined"]) as stage:
-            stage.test(body.__name__.replace("_", "-"), body, is_checked=False)

@@ -11,11 +11,11 @@ from .. import checks, registry
 from ..admin import PATIENCE_S, require, until
 from ..checks import Numbered
 from ..client import INDEXES, LEDGER, SPREAD_REPLICAS, Client
+from ..commands import ask, corelog
 from ..crossing import Crossing
 from ..mirroring.applications import COMPACTED, Writer
 from ..mirroring.logs import ends
 from ..nodes import scrape
-from ..operating import ask, corelog
 from ..queues import Queue
 from ..stage import Stage
 from ..workload import compare, member

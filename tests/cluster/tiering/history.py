@@ -18,11 +18,12 @@ from confluent_kafka import (
 from .. import checks
 from ..admin import PATIENCE_S
 from ..client import client_settings
+from ..commands import await_health, corelog
+from ..migration.applications import retrying
 from ..mirroring.logs import UNCOMMITTED
 from ..nodes import Node
-from ..operating import corelog
 from ..stage import Stage
-from .sites import await_offload, tier, topic_id
+from .sites import await_offload, expect_store_errors, tier, topic_id
 
 # Such a write fills several objects.
 RECORDS, VALUE_BYTES, BATCH_RECORDS = 60, 2000, 5
@@ -113,3 +114,29 @@ class History:
 
     def check(self) -> None:
         expect_records(self.read(self.consumer()), self.records)
+
+
+def write_transactions(history: History) -> list[Record]:
+    """Each spans objects, and has other records before its marker. Returns the aborted records."""
+    producer = history.producer({"transactional.id": history.topic})
+    retrying(producer.init_transactions)
+    written = []
+    for end in (producer.abort_transaction, producer.commit_transaction):
+        producer.begin_transaction()
+        written.append(history.write(producer))
+        history.write()
+        retrying(end)
+    return written[0]
+
+
+def begin(stage: Stage, topic: str) -> History:
+    expect_store_errors(stage)
+    return History.in_both_tiers(stage, topic)
+
+
+def expect_service(history: History) -> None:
+    history.write()
+    history.offload()
+    history.check()
+    await_health(history.stage)
+    history.stage.admin.delete(history.topic)

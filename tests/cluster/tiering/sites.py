@@ -7,14 +7,14 @@ from tests.cluster.ports import free_port
 
 from .. import registry
 from ..admin import EARLIEST_LOCAL, LATEST_TIERED, require, until
+from ..commands import COMMAND_S, ask, command, corelog
+from ..growing import ONE_REPLICA
 from ..launch import ARRANGEMENTS, Cluster
 from ..mirroring import sites
 from ..mirroring.logs import ends
 from ..nodes import Node, Settings
-from ..operating import COMMAND_S, ask, command, corelog
-from ..remedies import ONE_REPLICA
 from ..stage import Stage
-from .stores import ENVIRONMENT, Minio
+from .stores import ENVIRONMENT, Minio, install_minio
 
 SETTINGS = sites.SETTINGS | {
     "remote.log.storage.system.enable": "true", "remote.log.manager.task.interval.ms": 200,
@@ -31,6 +31,8 @@ LOGINS = {
     "inter.broker.listener.name": "PLAINTEXT", "sasl.enabled.mechanisms": "SCRAM-SHA-512",
     "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
     "super.users": "User:ANONYMOUS", "schema.registry.security.protocol": "PLAINTEXT"}
+TOOLS = "org.apache.kafka.tools"
+VERIFY = "cluster verify --remote"
 
 
 class Site(Cluster):
@@ -70,6 +72,8 @@ class Site(Cluster):
 THREE: dict[str, Any] = ARRANGEMENTS["combined"] | {
     "make": Site, "is_loaded": False, "is_isolated": False, "settings": SETTINGS}
 SINGLE = THREE | {"kinds": ("corelog",), "settings": SETTINGS | ALONE}
+# For `staged`.
+MINIO: dict[str, Any] = {"has_minio": True, "needs": [install_minio]}
 
 
 def minio(stage: Stage) -> Minio:

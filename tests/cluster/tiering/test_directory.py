@@ -8,31 +8,23 @@ from urllib.request import ProxyHandler, build_opener
 from confluent_kafka import ShareConsumer, TopicPartition
 
 from ..admin import EARLIEST, EARLIEST_LOCAL, PATIENCE_S, require, until
-from ..migration.applications import retrying
+from ..commands import UNHEALTHY, await_finding, await_health, corelog, expect_refusal
+from ..disks import damage, segments
 from ..mirroring.logs import COMMITTED, ends
-from ..operating import corelog
-from ..quorum import UNHEALTHY, await_health
-from ..remedies import await_finding
-from ..replica_remedies import damage, segments
+from ..plans import staged
 from ..stage import Stage
-from ..upgrading import expect_refusal
-from .history import RECORDS, History, Record, expect_records
-from .sites import attempt, await_offsets, await_upload, expect_store_errors, tier
+from .history import RECORDS, History, Record, expect_records, write_transactions
+from .sites import (
+    SINGLE,
+    VERIFY,
+    attempt,
+    await_offsets,
+    await_upload,
+    expect_store_errors,
+    tier,
+)
 
-VERIFY = "cluster verify --remote"
-
-
-def write_transactions(history: History) -> list[Record]:
-    """Each spans objects, and has other records before its marker. Returns the aborted records."""
-    producer = history.producer({"transactional.id": history.topic})
-    retrying(producer.init_transactions)
-    written = []
-    for end in (producer.abort_transaction, producer.commit_transaction):
-        producer.begin_transaction()
-        written.append(history.write(producer))
-        history.write()
-        retrying(end)
-    return written[0]
+DIRECTORY = staged("directory", quick=True, is_checked=False, **SINGLE)
 
 
 def work(history: History, count: int) -> list[Record]:
@@ -65,7 +57,8 @@ def through_proxy(history: History, flags: str) -> list[tuple[int, bytes]]:
         url = page["metadata"]["next"]
 
 
-def readers(stage: Stage) -> None:
+@DIRECTORY
+def test_readers(stage: Stage) -> None:
     """Tiering is turned on for a topic that has records."""
     history, node = History(stage, "read"), stage.cluster.broker(1)
     aborted = write_transactions(history)
@@ -89,7 +82,8 @@ def readers(stage: Stage) -> None:
             assert found.offset == one.offset, f"the time of offset {one.offset} gives {found}"
 
 
-def unusable_objects(stage: Stage) -> None:
+@DIRECTORY
+def test_unusable_objects(stage: Stage) -> None:
     """A consumer waits at a missing object and at a damaged one, and skips nothing."""
     history = History.in_both_tiers(stage, "harmed")
     expect_store_errors(stage)
@@ -108,7 +102,8 @@ def unusable_objects(stage: Stage) -> None:
     await_health(stage)
 
 
-def repair(stage: Stage) -> None:
+@DIRECTORY
+def test_repair(stage: Stage) -> None:
     """The store has the only sound copy of a local segment, and answers late after a start."""
     history, node = History(stage, "repaired"), stage.cluster.broker(1)
     stage.expect_errors(node, "repaired-0")
@@ -134,7 +129,8 @@ def repair(stage: Stage) -> None:
     await_health(stage)
 
 
-def removal(stage: Stage) -> None:
+@DIRECTORY
+def test_removal(stage: Stage) -> None:
     """DeleteRecords, off, on again, and the topic's deletion."""
     history, off = History.in_both_tiers(stage, "gone"), "remote.storage.enable=false"
     first = history.objects()[0]
@@ -152,6 +148,3 @@ def removal(stage: Stage) -> None:
     stage.admin.delete("gone")
     until(lambda: require(not any(map(Path.is_file, history.folder.parent.rglob("*"))),
                           f"{history.folder.parent} has files"))
-
-
-TESTS = (readers, unusable_objects, repair, removal)

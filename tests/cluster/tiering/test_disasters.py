@@ -1,5 +1,6 @@
 """The workload on three nodes with MinIO: faults, the loss of all disks, and restores."""
 
+import functools
 import re
 import signal
 import subprocess
@@ -8,51 +9,79 @@ from typing import Any
 from .. import checks, faults
 from ..admin import PATIENCE_S, partitions
 from ..client import LEDGER
+from ..commands import (
+    ask,
+    await_finding,
+    await_health,
+    command,
+    corelog,
+    expect_refusal,
+    printed_command,
+)
 from ..mirroring.sites import open_source
 from ..nodes import kill_together
-from ..operating import ask, command, corelog
-from ..quorum import await_health
-from ..remedies import await_finding, printed_command
+from ..plans import staged
 from ..stage import Stage
-from ..upgrading import expect_refusal
 from .estate import TIERED, Estate, tier_workload
-from .sites import BACKUPS, SINGLE, THREE, await_offload, expect_store_errors, minio, topic_id
+from .sites import (
+    BACKUPS,
+    MINIO,
+    SINGLE,
+    THREE,
+    await_offload,
+    expect_store_errors,
+    minio,
+    topic_id,
+)
 from .stores import BUCKET, ENDPOINT, PREFIX, Proxy
 
 RESTORE = "cluster restore"
 
+loaded = functools.partial(staged, **THREE | MINIO | {"is_loaded": True}, has_logins=True,
+                           corelog_settings=BACKUPS)
 
-def kill_leader(stage: Stage) -> None:
+
+@loaded("ledger")
+def test_kill_leader(stage: Stage) -> None:
+    prepare(stage)
     faults.kill(stage, stage.cluster.broker(1))
 
 
-def kill_all(stage: Stage) -> None:
-    faults.kill_all(stage, stage.cluster.broker(1))
-
-
-def dead_store(stage: Stage) -> None:
+@loaded("ledger")
+def test_dead_store(stage: Stage) -> None:
     """The leader crashes and returns meanwhile."""
+    prepare(stage)
     with minio(stage).outage():
         await_finding(stage, "remote_upload_stalled")
-        kill_leader(stage)
+        faults.kill(stage, stage.cluster.broker(1))
         stage.admin.settle()
         stage.workload.await_progress()
 
 
-def hung_store(stage: Stage) -> None:
-    """The store later executes the requests of a leader that has died."""
-    minio(stage).send(signal.SIGSTOP)
-    await_finding(stage, "remote_upload_stalled")
-    stage.workload.await_progress()
-    kill_leader(stage)
-    minio(stage).send(signal.SIGCONT)
-
-
-def wipe_leader(stage: Stage) -> None:
+@loaded("ledger")
+def test_wipe_leader(stage: Stage) -> None:
+    prepare(stage)
     node = stage.cluster.broker(1)
     faults.wipe(stage, node)
     stage.admin.settle()
     assert re.search(f"{LEDGER}-0.* restarts at [1-9]", node.output()), f"{node} copies history"
+
+
+@loaded("ledger")
+def test_hung_store(stage: Stage) -> None:
+    """The store later executes the requests of a leader that has died."""
+    prepare(stage)
+    minio(stage).send(signal.SIGSTOP)
+    await_finding(stage, "remote_upload_stalled")
+    stage.workload.await_progress()
+    faults.kill(stage, stage.cluster.broker(1))
+    minio(stage).send(signal.SIGCONT)
+
+
+@loaded("ledger")
+def test_kill_all(stage: Stage) -> None:
+    prepare(stage)
+    faults.kill_all(stage, stage.cluster.broker(1))
 
 
 def open_heir(stage: Stage, arguments: dict[str, Any], proxy: Proxy | None = None) -> Stage:
@@ -83,7 +112,9 @@ def check_heir(heir: Stage, estate: Estate, report: Any) -> None:
     heir.check_logs()
 
 
-def restore(stage: Stage) -> None:
+@loaded("ledger", is_checked=False)
+def test_restore(stage: Stage) -> None:
+    prepare(stage)
     estate = Estate(stage)
     destroy(stage)
     heir = open_heir(stage, THREE)
@@ -104,8 +135,10 @@ def interrupt(heir: Stage, proxy: Proxy, request: str) -> None:
     node.start()
 
 
-def interrupted_restore(stage: Stage) -> None:
+@loaded("interrupted", is_checked=False)
+def test_interrupted_restore(stage: Stage) -> None:
     """Onto one node, which first meets a cluster that still writes."""
+    prepare(stage)
     estate = Estate(stage)
     with Proxy(minio(stage)) as proxy:
         heir = open_heir(stage, SINGLE, proxy)
@@ -124,8 +157,10 @@ def interrupted_restore(stage: Stage) -> None:
         check_heir(heir, estate, ask(heir, printed_command(finding)))
 
 
-def planted_loss(stage: Stage) -> None:
+@loaded("planted-loss", is_checked=False)
+def test_planted_loss(stage: Stage) -> None:
     """The bucket gets an older manifest of one partition, and the check must fail."""
+    prepare(stage)
     path = f"{BUCKET}/{PREFIX}/{topic_id(stage, LEDGER)}/1/manifest"
     older, estate = minio(stage).request(path), Estate(stage)
     destroy(stage)
@@ -143,6 +178,3 @@ def prepare(stage: Stage) -> None:
     """Precedes each test, so that each meets records in both tiers."""
     expect_store_errors(stage)
     tier_workload(stage)
-
-
-FAULTS = (kill_leader, dead_store, wipe_leader, hung_store, kill_all)

@@ -1,20 +1,26 @@
 """Kafka's tools, a mirror and an earlier release meet a tiered topic."""
 
+
+
 from .. import upgrading
 from ..admin import require, until
+from ..commands import corelog
 from ..mirroring.mirror import Mirror
 from ..mirroring.sites import open_source
 from ..nodes import CorelogNode
-from ..operating import corelog
+from ..plans import staged
 from ..stage import Stage
-from .directory import write_transactions
-from .history import RECORDS, History
-from .sites import SINGLE, await_offload
+from .history import RECORDS, History, write_transactions
+from .sites import MINIO, SINGLE, THREE, TOOLS, await_offload
+from .stores import install_minio
 
-EARLIER, TOOLS = upgrading.QUEUES, "org.apache.kafka.tools"
+EARLIER = upgrading.QUEUES
+
+NEIGHBOURS = staged("neighbours", **THREE, **MINIO)
 
 
-def kafka_tools(stage: Stage) -> None:
+@NEIGHBOURS
+def test_kafka_tools(stage: Stage) -> None:
     history = History(stage, "tooled")
 
     def tool(main: str, words: str) -> str:
@@ -49,7 +55,8 @@ def kafka_tools(stage: Stage) -> None:
     until(lambda: require(offset("earliest") == RECORDS, "the log start has not risen"))
 
 
-def mirror(stage: Stage) -> None:
+@NEIGHBOURS
+def test_mirror(stage: Stage) -> None:
     """The source's history is in its store. The copy is tiered too, before its promotion."""
     history = History(open_source(stage, SINGLE), "mirrored")
     write_transactions(history)
@@ -68,7 +75,9 @@ def mirror(stage: Stage) -> None:
     copy.source.check_logs()
 
 
-def earlier_release(stage: Stage) -> None:
+@staged("earlier-neighbour", **THREE, has_minio=True,
+        needs=[install_minio, lambda: upgrading.built(EARLIER)])
+def test_earlier_release(stage: Stage) -> None:
     """Such a node prevents tiering, and cannot join while a topic is tiered."""
     old, history = stage.cluster.broker(3), History(stage, "upgraded")
     assert isinstance(old, CorelogNode)
@@ -98,6 +107,3 @@ def earlier_release(stage: Stage) -> None:
     assert not new.is_ready(), f"{new} has joined"
     new.close()
     stage.cluster.brokers.remove(new)
-
-
-TESTS = (earlier_release, kafka_tools, mirror)

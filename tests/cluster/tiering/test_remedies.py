@@ -5,26 +5,15 @@ import shutil
 from pathlib import Path
 
 from ..admin import EARLIEST, EARLIEST_LOCAL
+from ..commands import await_finding, await_health, corelog, printed_command
 from ..mirroring.logs import ends
-from ..operating import corelog
-from ..quorum import await_health
-from ..remedies import await_finding, printed_command
+from ..plans import staged
 from ..stage import Stage
-from .history import RECORDS, History
-from .sites import await_offload, expect_store_errors, minio, restart, tier
+from .history import RECORDS, History, begin, expect_service
+from .sites import BACKUPS, MINIO, SINGLE, THREE, await_offload, minio, restart, tier
 
-
-def begin(stage: Stage, topic: str) -> History:
-    expect_store_errors(stage)
-    return History.in_both_tiers(stage, topic)
-
-
-def expect_service(history: History) -> None:
-    history.write()
-    history.offload()
-    history.check()
-    await_health(history.stage)
-    history.stage.admin.delete(history.topic)
+OF_THREE = staged("store-remedies", **THREE, **MINIO)
+OF_ONE = staged("store-remedies-single", is_checked=False, **SINGLE, corelog_settings=BACKUPS)
 
 
 def adopt(stage: Stage, store: Path, problem: str) -> None:
@@ -32,7 +21,8 @@ def adopt(stage: Stage, store: Path, problem: str) -> None:
     (store / re.findall("`(adopt-.*?)`", finding["remedy"])[0]).touch()
 
 
-def stalled_upload(stage: Stage) -> None:
+@OF_THREE
+def test_stalled_upload(stage: Stage) -> None:
     history = begin(stage, "stalled")
     with minio(stage).outage():
         history.write()
@@ -42,7 +32,8 @@ def stalled_upload(stage: Stage) -> None:
     expect_service(history)
 
 
-def waiting_replica(stage: Stage) -> None:
+@OF_THREE
+def test_waiting_replica(stage: Stage) -> None:
     """A new replica needs the store, and then copies only the local records."""
     history, node = begin(stage, "joined"), stage.cluster.broker(3)
     with minio(stage).outage():
@@ -58,7 +49,8 @@ def waiting_replica(stage: Stage) -> None:
     expect_service(history)
 
 
-def held_leader(stage: Stage) -> None:
+@OF_THREE
+def test_held_leader(stage: Stage) -> None:
     """A stale replica wins an unclean election, and the store has the records that it lacks."""
     history, (first, stale, _) = begin(stage, "held"), stage.cluster.brokers
     stage.expect_unclean_election(history.topic)
@@ -78,7 +70,8 @@ def held_leader(stage: Stage) -> None:
     expect_service(history)
 
 
-def missing_manifest(stage: Stage) -> None:
+@OF_ONE
+def test_missing_manifest(stage: Stage) -> None:
     history, node = begin(stage, "unlisted"), stage.cluster.broker(1)
     manifest = history.folder / "manifest"
     node.stop()
@@ -90,7 +83,8 @@ def missing_manifest(stage: Stage) -> None:
     expect_service(history)
 
 
-def lost_store(stage: Stage) -> None:
+@OF_ONE
+def test_lost_store(stage: Stage) -> None:
     """The operator adopts an empty store, and gives up the remote records."""
     history, node = begin(stage, "bereft"), stage.cluster.broker(1)
     store = node.data / "remote"
@@ -105,7 +99,8 @@ def lost_store(stage: Stage) -> None:
     expect_service(history)
 
 
-def late_backup(stage: Stage) -> None:
+@OF_ONE
+def test_late_backup(stage: Stage) -> None:
     rate = "remote.log.manager.copy.max.bytes.per.second"
     corelog(stage, f"config set broker all {rate}=100")
     history = History(stage, "late")
@@ -116,7 +111,8 @@ def late_backup(stage: Stage) -> None:
     expect_service(history)
 
 
-def older_files(stage: Stage) -> None:
+@OF_ONE
+def test_older_files(stage: Stage) -> None:
     """A node returns from a copy of its disk, and gives uploaded offsets to other records."""
     history, node = begin(stage, "forked"), stage.cluster.broker(1)
     stage.expect_errors(node, "forked-0")
@@ -143,7 +139,3 @@ def older_files(stage: Stage) -> None:
     assert all(one.value in kept for one in forked), "truncated/ lacks differing records"
     stage.accept_truncation(node)
     expect_service(history)
-
-
-OF_CLUSTERS = (stalled_upload, waiting_replica, held_leader)
-OF_SINGLE_NODES = (missing_manifest, lost_store, late_backup, older_files)

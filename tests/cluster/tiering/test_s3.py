@@ -5,20 +5,31 @@ from pathlib import Path
 
 from .. import registry
 from ..admin import EARLIEST_LOCAL
+from ..commands import await_finding, await_health, corelog
 from ..mirroring.logs import ends
 from ..nodes import scrape
-from ..operating import corelog
-from ..quorum import await_health
-from ..remedies import await_finding
+from ..plans import staged
 from ..stage import Stage
 from .history import RECORDS, History, expect_records
-from .sites import await_offload, expect_store_errors, minio, restart, tier, topic_id
+from .sites import (
+    MINIO,
+    SINGLE,
+    await_offload,
+    expect_store_errors,
+    minio,
+    restart,
+    tier,
+    topic_id,
+)
 from .stores import ENDPOINT, ENVIRONMENT, KEY, SECRET, URL, Proxy
 
 WRONG = secrets.token_hex(20)
 
+S3 = staged("s3", quick=True, is_checked=False, **SINGLE, **MINIO)
 
-def mistakes(stage: Stage) -> None:
+
+@S3
+def test_mistakes(stage: Stage) -> None:
     """Each is named with its remedy, and no record leaves the disk meanwhile."""
     node, store = stage.cluster.broker(1), minio(stage)
     expect_store_errors(stage)
@@ -44,7 +55,8 @@ def mistakes(stage: Stage) -> None:
     await_health(stage)
 
 
-def start_in_outage(stage: Stage) -> None:
+@S3
+def test_start_in_outage(stage: Stage) -> None:
     history, node = History.in_both_tiers(stage, "waiting"), stage.cluster.broker(1)
     expect_store_errors(stage)
     with minio(stage).outage():
@@ -57,7 +69,8 @@ def start_in_outage(stage: Stage) -> None:
     expect_records(history.read(consumer), history.records)
 
 
-def secrecy(stage: Stage) -> None:
+@S3
+def test_secrecy(stage: Stage) -> None:
     """The timeline has the findings of the earlier tests."""
     node = stage.cluster.broker(1)
     registry.call(node, "GET", "/subjects")
@@ -71,6 +84,3 @@ def secrecy(stage: Stage) -> None:
     assert "s3://" in texts["the settings"]
     for name, text in texts.items():
         assert not any(key in text for key in (KEY, SECRET, WRONG)), f"a key is in {name}"
-
-
-TESTS = (mistakes, start_in_outage, secrecy)

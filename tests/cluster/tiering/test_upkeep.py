@@ -7,24 +7,43 @@ import subprocess
 from datetime import UTC, datetime, timedelta
 
 from ..admin import EARLIEST, EARLIEST_LOCAL, require, until
+from ..commands import (
+    COMMAND_S,
+    ask,
+    await_finding,
+    await_health,
+    command,
+    corelog,
+    printed_command,
+)
+from ..disks import damage, evict, segments
 from ..machine import Disk
 from ..mirroring.logs import ends
 from ..nodes import kill_together, scrape
-from ..operating import COMMAND_S, ask, command, corelog
-from ..quorum import await_health
-from ..remedies import await_finding, printed_command
-from ..replica_remedies import damage, evict, segments
+from ..plans import staged
 from ..stage import Stage
 from ..watch import ask_status
-from .directory import VERIFY, write_transactions
-from .history import RECORDS, History
-from .neighbours import TOOLS
-from .remedies import begin, expect_service
-from .sites import attempt, await_upload, minio, restart, tier, topic_id
+from .history import RECORDS, History, begin, expect_service, write_transactions
+from .sites import (
+    MINIO,
+    SINGLE,
+    THREE,
+    TOOLS,
+    VERIFY,
+    attempt,
+    await_upload,
+    minio,
+    restart,
+    tier,
+    topic_id,
+)
 from .stores import BUCKET, PREFIX, URL
 
+OF_THREE = staged("upkeep", **THREE, **MINIO)
 
-def common_damage(stage: Stage) -> None:
+
+@OF_THREE
+def test_common_damage(stage: Stage) -> None:
     """No replica has a sound copy of a segment, so only the store can repair it."""
     history, nodes = History(stage, "rotten"), stage.cluster.brokers
     tier(stage, history.topic, local_ms=86_400_000, segment_ms=1)
@@ -40,7 +59,8 @@ def common_damage(stage: Stage) -> None:
     await_health(stage)
 
 
-def reclaim(stage: Stage) -> None:
+@OF_THREE
+def test_reclaim(stage: Stage) -> None:
     """The command waits for the store, and a log that agrees with the store loses nothing."""
     history = begin(stage, "reclaimed")
     with minio(stage).outage():
@@ -57,7 +77,8 @@ def reclaim(stage: Stage) -> None:
     expect_service(history)
 
 
-def java_readers(stage: Stage) -> None:
+@OF_THREE
+def test_java_readers(stage: Stage) -> None:
     """`read_committed`, a group's reset to a time, and a deletion, all in the remote tier."""
     history = History(stage, "java-read")
     aborted = write_transactions(history)
@@ -107,7 +128,8 @@ def await_unknown_topic(stage: Stage, topic: str) -> None:
     until(require_reported, pause_s=1)
 
 
-def recovered_quorum(stage: Stage) -> None:
+@OF_THREE
+def test_recovered_quorum(stage: Stage) -> None:
     """The survivor has missed a topic and a keeper's start. The topic's objects stay."""
     known, (*lost, survivor) = begin(stage, "known"), stage.cluster.brokers
     survivor.stop()
@@ -135,7 +157,8 @@ def recovered_quorum(stage: Stage) -> None:
     assert minio(stage).objects(folder) == objects
 
 
-def full_store(stage: Stage) -> None:
+@staged("upkeep-single", is_checked=False, **SINGLE)
+def test_full_store(stage: Stage) -> None:
     """The store moves to a disk of its own, which then fills. The node also starts meanwhile."""
     def require_advice() -> None:
         require(re.search("(add|free) space", attempt(stage, "cluster status").stdout),
@@ -168,7 +191,3 @@ def full_store(stage: Stage) -> None:
     history.offload()
     corelog(stage, VERIFY)
     expect_service(history)
-
-
-OF_CLUSTERS = (common_damage, reclaim, java_readers, recovered_quorum)
-OF_SINGLE_NODES = (full_store,)
