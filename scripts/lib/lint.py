@@ -120,9 +120,8 @@ def ruff(files: list[str]) -> str:
 
 
 def mypy(files: list[str]) -> str:
-    # One run for each file, since scripts in different folders may share a module name.
-    flags = ["--strict", "--follow-imports=silent", "--cache-dir=target/lint/mypy"]
-    return "".join(failure(run("mypy", *flags, path)) for path in files)
+    flags = ["--strict", "--follow-imports=silent", "--scripts-are-modules"]
+    return failure(run("mypy", *flags, "--cache-dir=target/lint/mypy", *files))
 
 
 def vet(files: list[str]) -> str:
