@@ -16,7 +16,8 @@ from collections.abc import Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
-from tests.cluster.machine import PRIVATE, run
+from tests.clients.python.protocol import Unsupported
+from tests.cluster.machine import need_private_namespaces, run
 
 # A documentation range (RFC 5737).
 NEAR, FAR = "198.51.100.1", "198.51.100.2"
@@ -47,7 +48,10 @@ def relay(device: int, ports: Collection[int]) -> None:
 
 @contextmanager
 def opened(ports: Collection[int]) -> Iterator[None]:
-    assert PRIVATE in os.environ, "the long link needs root, unshare(1) and ip(8)"
+    try:
+        need_private_namespaces()
+    except Unsupported as why:
+        raise AssertionError(f"the long link {why}") from None
     with open("/dev/net/tun", "r+b", buffering=0) as device:
         fcntl.ioctl(device, TUNSETIFF, struct.pack("16sH22x", DEVICE.encode(), IFF_TUN | IFF_NO_PI))
         run("ip", "address", "add", NEAR, "peer", FAR, "dev", DEVICE)

@@ -3,20 +3,21 @@
 import contextlib
 import functools
 import http.client
-import importlib
 import json
 import os
 import re
 import subprocess
-import sys
 import time
 from pathlib import Path
 from typing import Any
 
+from installer import Installer
+
 from bench.replicated.common import RETENTION
 from bench.replicated.usage import pid
-from tests.cluster import CLIENTS
+from tests.cluster import CACHE
 from tests.cluster.nodes import CorelogBroker, Node, Settings
+from tests.cluster.ports import free_port
 
 HOST, TIMEOUT_S = "127.0.0.1", 120
 
@@ -51,8 +52,8 @@ class Corelog(CorelogBroker):
         self.settings = RETENTION | {
             "log.dirs": self.data, "listeners": f"PLAINTEXT://{self.address}",
             "http.listener": "off"}
-        # The next port is free too. The module has no type annotations.
-        self.registry_port: int = importlib.import_module("broker").free_port()
+        # The next port is free too.
+        self.registry_port = free_port()
         if has_services:
             self.settings["schema.registry.listener"] = f"{HOST}:{self.registry_port}"
             self.settings["rest.listener"] = f"{HOST}:{self.registry_port + 1}"
@@ -86,10 +87,8 @@ class Corelog(CorelogBroker):
 @functools.cache
 def install_apicurio() -> tuple[Path, Path]:
     """The JVM and the jar that the ecosystem tests pin."""
-    sys.path += [str(CLIENTS / "ecosystem"), str(CLIENTS / "differential")]
-    packages = importlib.import_module("stack.packages")
-    packages.CACHE.mkdir(exist_ok=True)
-    return packages.conda("openjdk") / "bin/java", packages.archive("apicurio") / "quarkus-run.jar"
+    stack = Installer(CACHE / "stack")
+    return stack.conda("openjdk") / "bin/java", stack.archive("apicurio") / "quarkus-run.jar"
 
 
 class Apicurio(Node):

@@ -16,7 +16,7 @@ from pathlib import Path
 
 from tests.clients.python.protocol import Unsupported
 from tests.cluster.launch import Cluster
-from tests.cluster.machine import enter_private_namespaces
+from tests.cluster.machine import private_namespaces
 from tests.cluster.single import install_kafka
 
 from .common import CORES, OUT, check_options, log, lto_build
@@ -234,19 +234,18 @@ def main() -> int:
         signal.signal(number, lambda received, _: sys.exit(128 + received))
     comparison = (Report(sys.argv[2:]) if sys.argv[1:2] == ["--report"]
                   else Comparison(parse_options()))
-    if isinstance(comparison, Comparison) and UNREACHABLE in (
-            comparison.options.scenarios or SCENARIOS):
-        # Nothing can be downloaded afterwards.
-        install_kafka()
-        enter_private_namespaces()
     # Kafka keeps a file open for each replica.
     _, open_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (open_files, open_files))
     OUT.mkdir(parents=True, exist_ok=True)
-    try:
+    with contextlib.ExitStack() as stack:
+        if isinstance(comparison, Comparison) and UNREACHABLE in (
+                comparison.options.scenarios or SCENARIOS):
+            # Nothing can be downloaded afterwards.
+            install_kafka()
+            stack.enter_context(private_namespaces())
+        stack.callback(comparison.report)
         comparison.run()
-    finally:
-        comparison.report()
     return 1 if comparison.failures else 0
 
 

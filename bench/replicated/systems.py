@@ -101,7 +101,7 @@ class BenchCluster(Cluster):
 
     def prepare(self) -> None:
         super().prepare()
-        self.tool_host.stop()
+        self.tool_host.stop()  # type: ignore[no-untyped-call]
 
     def retention(self) -> Settings:
         if self.setup.has_default_retention:

@@ -1,7 +1,6 @@
-#!/usr/bin/env python3
 """Writes the fixtures of a release: small data directories, made by that release's own binary.
 
-    tests/clients/.cache/venv/bin/python tests/releases/make.py BINARY NAME
+    scripts/python -m tests.releases.make BINARY NAME
 
 NAME is the release's version. tests/releases/NAME.tar.gz is a single node, and
 tests/releases/clusters/NAME.tar.gz has three combined nodes. tests/releases/sites/NAME.tar.gz is a
@@ -22,6 +21,8 @@ from pathlib import Path
 
 from confluent_kafka import AcknowledgeType, Consumer, Producer, ShareConsumer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
+
+from tests.cluster.nodes import CorelogBroker, kill_together
 
 # Far older than the default retention of seven days.
 TIMESTAMP = 1_600_000_000_000
@@ -62,58 +63,53 @@ SCHEMAS = {
 }
 
 
-class Broker:
-    def __init__(self, binary, data, settings, listen="127.0.0.1:0"):
-        command = [binary, "start", "--listen", listen, "--data-dir", data]
-        # The first release has neither an HTTP listener nor `corelog status`.
-        if subprocess.run([binary, "help", "status"], capture_output=True).returncode == 0:
-            settings = [*settings, "http.listener=off"]
-        command += [word for setting in settings for word in ("--set", setting)]
-        self.process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
-        address = self.process.stdout.readline().split()[3].rstrip(",")
-        self.config = {"bootstrap.servers": address}
+class Nodes:
+    """They run during a `with` block, and die at one instant at its end."""
+
+    def __init__(self):
+        self.nodes, self.logs = [], tempfile.TemporaryDirectory()
+
+    def add(self, binary, data, settings, address=None):
+        node = CorelogBroker(1, Path(self.logs.name, data.name), Path(binary).resolve())
+        if address:
+            node.host, port = address.split(":")
+            node.port = int(port)
+        node.settings = {"log.dirs": data, "listeners": f"PLAINTEXT://{node.address}"}
+        node.settings |= dict(setting.split("=", 1) for setting in settings)
+        self.nodes.append(node)
+        self.config = {"bootstrap.servers": self.nodes[0].address}
 
     def __enter__(self):
+        for node in self.nodes:
+            node.launch()
+        for node in self.nodes:
+            node.await_ready()
         return self
 
     def __exit__(self, *_):
-        self.process.kill()
-        self.process.wait()
+        kill_together([node for node in self.nodes if node.is_running])
+        self.logs.cleanup()
 
     def stop(self):
-        self.process.terminate()
-        assert self.process.wait() == 0
+        for node in self.nodes:
+            node.send(signal.SIGTERM)
+        assert not any(node.await_exit() for node in self.nodes)
 
 
-class Cluster:
+class Broker(Nodes):
+    def __init__(self, binary, data, settings, listen=None):
+        super().__init__()
+        self.add(binary, data, [*settings, "http.listener=off"], listen)
+
+
+class Cluster(Nodes):
     def __init__(self, binary, data, settings):
-        self.processes = []
+        super().__init__()
         for node in NODES:
-            listeners = f"PLAINTEXT://{HOST}:2109{node},CONTROLLER://{HOST}:2119{node}"
+            address = f"{HOST}:2109{node}"
+            listeners = f"PLAINTEXT://{address},CONTROLLER://{HOST}:2119{node}"
             own = [*settings, *CLUSTER_SETTINGS, f"node.id={node}", f"listeners={listeners}"]
-            command = [binary, "start", "--data-dir", data / str(node)]
-            command += [word for setting in own for word in ("--set", setting)]
-            self.processes.append(subprocess.Popen(command, stdout=subprocess.PIPE, text=True))
-        self.config = {"bootstrap.servers": f"{HOST}:21091"}
-
-    def __enter__(self):
-        if not all("ready" in process.stdout.readline() for process in self.processes):
-            self.__exit__()
-            sys.exit("a node has not started")
-        return self
-
-    def __exit__(self, *_):
-        # No node sees another one die.
-        self.end(signal.SIGSTOP, signal.SIGKILL)
-
-    def stop(self):
-        assert not any(self.end(signal.SIGTERM))
-
-    def end(self, *signals):
-        for number in signals:
-            for process in self.processes:
-                process.send_signal(number)
-        return [process.wait() for process in self.processes]
+            self.add(binary, data / str(node), own, address)
 
 
 def corelog(binary, broker, line, text=""):
