@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::thread::sleep;
 use std::time::Duration;
 
-use corelog_tests::live::calls::{self, CallError, NewTopic};
-use corelog_tests::live::client::Client;
+use corelog_live::calls::{self, CallError, NewTopic};
+use corelog_live::client::Client;
 use corelog_wire::populate::Seed;
 
 use crate::world::{Phase, World};

@@ -4,8 +4,8 @@
 use std::hash::{DefaultHasher, Hasher};
 
 use bytes::Bytes;
-use corelog_core::id::{ProducerEpoch, ProducerId, Timestamp};
-use corelog_core::record::{
+use corelog_base::id::{ProducerEpoch, ProducerId, Timestamp};
+use corelog_base::record::{
     BatchBuilder, BatchHeader, Codec, FrameError, NewRecord, Sequence, split,
 };
 use corelog_wire::populate::Seed;

@@ -5,12 +5,12 @@ use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use corelog_core::id::Timestamp;
-use corelog_core::record::{BatchBuilder, Codec, NewRecord};
-use corelog_tests::live::calls::{self, NewTopic};
-use corelog_tests::live::client::Client;
-use corelog_tests::live::process::{Broker, Launch};
-use corelog_tests::live::report::{NotPassed, Outcome, Report};
+use corelog_base::id::Timestamp;
+use corelog_base::record::{BatchBuilder, Codec, NewRecord};
+use corelog_live::calls::{self, NewTopic};
+use corelog_live::client::Client;
+use corelog_live::process::{Broker, Launch};
+use corelog_live::report::{NotPassed, Outcome, Report};
 
 use crate::options::Options;
 use crate::rounds::{PATIENCE, READY_WITHIN};

@@ -5,11 +5,11 @@ use std::fs;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use corelog_tests::live::calls::{self, CallError, NewTopic};
-use corelog_tests::live::client::Client;
-use corelog_tests::live::log_dirs;
-use corelog_tests::live::process::Launch;
-use corelog_tests::live::report::{NotPassed, Outcome, Report};
+use corelog_live::calls::{self, CallError, NewTopic};
+use corelog_live::client::Client;
+use corelog_live::log_dirs;
+use corelog_live::process::Launch;
+use corelog_live::report::{NotPassed, Outcome, Report};
 use corelog_wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };

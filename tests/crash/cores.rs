@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use corelog_tests::live::calls::{self, NewTopic};
-use corelog_tests::live::process::{Broker, Launch};
-use corelog_tests::live::report::{NotPassed, Outcome, Report};
+use corelog_live::calls::{self, NewTopic};
+use corelog_live::process::{Broker, Launch};
+use corelog_live::report::{NotPassed, Outcome, Report};
 use corelog_wire::populate::Seed;
 
 use crate::load::{load, writers};
@@ -56,7 +56,7 @@ fn two_one_two_one(launch: &Launch, end: End, seed: u64) -> Outcome {
             .map_err(|why| NotPassed::Failed(format!("on {cores}, after {told:?}: {why}")))?;
         let (mib, ready) = (compared.bytes >> 20, ready.as_secs_f64());
         told.push(format!("on {cores} ready in {ready:.3} s with {mib} MiB"));
-        let address = broker.address;
+        let address = broker.socket_address();
         load(address, &world, &mut writers, None, LOAD, || {
             world.enter(Phase::Drain);
             Ok(())

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use corelog_tests::live::report::NotPassed;
+use corelog_live::report::NotPassed;
 
 use crate::mount::run;
 

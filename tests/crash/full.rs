@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use corelog_tests::live::calls::{self, CallError, NewTopic};
-use corelog_tests::live::client::Client;
-use corelog_tests::live::process::{Broker, Launch};
-use corelog_tests::live::report::{NotPassed, Outcome, Report};
+use corelog_live::calls::{self, CallError, NewTopic};
+use corelog_live::client::Client;
+use corelog_live::process::{Broker, Launch};
+use corelog_live::report::{NotPassed, Outcome, Report};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::populate::Seed;
 use rustix::fs::{FallocateFlags, fallocate};
@@ -292,7 +292,7 @@ impl Site {
     fn expect_logged(&self, text: &str, count: usize) -> Result<(), NotPassed> {
         let began = Instant::now();
         loop {
-            let found = self.broker.as_ref().map_or(Ok(0), |broker| broker.logged(text))?;
+            let found = self.broker.as_ref().map_or(0, |broker| broker.logged(text));
             if found == count {
                 return Ok(());
             }

@@ -33,7 +33,7 @@ mod rounds;
 use std::process::ExitCode;
 
 use clap::Parser;
-use corelog_tests::live::report::Report;
+use corelog_live::report::Report;
 
 use folder::Layer;
 use options::{Cli, Options, Part};

@@ -9,7 +9,7 @@ use std::process::Command;
 use std::thread::sleep;
 use std::time::Duration;
 
-use corelog_tests::live::report::NotPassed;
+use corelog_live::report::NotPassed;
 use rustix::process::geteuid;
 
 /// Set where mounts are seen by this process and its children alone, and end with them.

@@ -10,7 +10,7 @@ use std::process::{Child, Command};
 use std::thread::{scope, sleep};
 use std::time::Duration;
 
-use corelog_tests::live::report::NotPassed;
+use corelog_live::report::NotPassed;
 use corelog_wire::populate::Seed;
 use rustix::process::{Pid, Signal, kill_process};
 

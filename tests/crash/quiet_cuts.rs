@@ -8,9 +8,9 @@ use std::sync::atomic::Ordering;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use corelog_tests::live::calls::{self, NewTopic};
-use corelog_tests::live::process::{Broker, Launch};
-use corelog_tests::live::report::{NotPassed, Outcome, Report};
+use corelog_live::calls::{self, NewTopic};
+use corelog_live::process::{Broker, Launch};
+use corelog_live::report::{NotPassed, Outcome, Report};
 use corelog_wire::populate::Seed;
 
 use crate::folder::Layer;
@@ -87,7 +87,7 @@ fn loaded(launch: &Launch, world: &World, seed: &mut Seed) -> Result<Broker, Not
     let id = calls::create_topic(&mut broker.connect(PATIENCE)?, topic)?;
     world.topics().created("quiet", id, PARTITIONS);
     let (began, is_empty) = (Instant::now(), || world.acknowledged.load(Ordering::Relaxed) == 0);
-    load(broker.address, world, &mut writers(seed), None, LOAD, || {
+    load(broker.socket_address(), world, &mut writers(seed), None, LOAD, || {
         while is_empty() && began.elapsed() < READY_WITHIN {
             sleep(LOAD);
         }

@@ -14,12 +14,12 @@ use std::thread::{scope, sleep};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use corelog_core::id::Timestamp;
-use corelog_core::record::{BatchBuilder, Codec, FrameError, NewRecord, split};
-use corelog_tests::live::calls::{self, CallError, EARLIEST, LATEST, Limits, NewTopic, Place};
-use corelog_tests::live::client::Client;
-use corelog_tests::live::process::{Broker, Launch};
-use corelog_tests::live::report::{NotPassed, Outcome, Report};
+use corelog_base::id::Timestamp;
+use corelog_base::record::{BatchBuilder, Codec, FrameError, NewRecord, split};
+use corelog_live::calls::{self, CallError, EARLIEST, LATEST, Limits, NewTopic, Place};
+use corelog_live::client::Client;
+use corelog_live::process::{Broker, Launch};
+use corelog_live::report::{NotPassed, Outcome, Report};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::populate::Seed;
 use corelog_wire::uuid::Uuid;

@@ -8,8 +8,8 @@ use std::sync::atomic::Ordering;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use corelog_tests::live::process::{Broker, Launch};
-use corelog_tests::live::report::{NotPassed, Outcome, Report};
+use corelog_live::process::{Broker, Launch};
+use corelog_live::report::{NotPassed, Outcome, Report};
 use corelog_wire::populate::Seed;
 
 use crate::folder::Layer;
@@ -149,7 +149,7 @@ impl Campaign {
         let Some(mut broker) = self.broker.take() else {
             return Err(NotPassed::Failed("there is no broker".into()));
         };
-        let (world, address) = (&self.world, broker.address);
+        let (world, address) = (&self.world, broker.socket_address());
         let (time, began) = (Duration::from_millis(time as u64), Instant::now());
         load(address, world, &mut self.writers, Some(topics), time, || {
             let alive = broker.check_alive();

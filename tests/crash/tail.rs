@@ -5,8 +5,8 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use bytes::Bytes;
-use corelog_tests::live::calls::{self, CallError, FETCH, Limits};
-use corelog_tests::live::client::Client;
+use corelog_live::calls::{self, CallError, FETCH, Limits};
+use corelog_live::client::Client;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::fetch::PartitionData;
 

@@ -1,8 +1,8 @@
 //! Reads everything back, and holds it against the ledgers.
 
 use bytes::Bytes;
-use corelog_tests::live::calls::{self, CallError, EARLIEST, LATEST, Limits, Place};
-use corelog_tests::live::client::Client;
+use corelog_live::calls::{self, CallError, EARLIEST, LATEST, Limits, Place};
+use corelog_live::client::Client;
 use corelog_wire::messages::fetch::PartitionData;
 
 use crate::batch::{self, BatchId, Stored};

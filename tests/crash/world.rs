@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use corelog_tests::live::calls::Place;
+use corelog_live::calls::Place;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::metadata::MetadataResponseTopic;
 use corelog_wire::populate::Seed;

@@ -9,8 +9,8 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use corelog_tests::live::calls::{self, CallError, PRODUCE};
-use corelog_tests::live::client::Client;
+use corelog_live::calls::{self, CallError, PRODUCE};
+use corelog_live::client::Client;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::produce::{ProduceRequest, ProduceResponse};
 use corelog_wire::populate::Seed;

@@ -3,8 +3,8 @@
 use std::io;
 
 use bytes::Bytes;
-use corelog_tests::live::client::{Client, ClientError};
-use corelog_tests::live::report::NotPassed;
+use corelog_live::client::{Client, ClientError};
+use corelog_live::report::NotPassed;
 
 /// What comes back.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,10 +7,10 @@ use std::net::SocketAddr;
 use std::time::Instant;
 
 use bytes::Bytes;
-use corelog_tests::live::calls;
-use corelog_tests::live::client::Client;
-use corelog_tests::live::process::free_address;
-use corelog_tests::live::report::{NotPassed, Outcome, Report};
+use corelog_live::addresses::free_address;
+use corelog_live::calls;
+use corelog_live::client::Client;
+use corelog_live::report::{NotPassed, Outcome, Report};
 use corelog_wire::api::{ApiKey, EachApi, Request, each_api};
 use corelog_wire::header::decode_response;
 use corelog_wire::messages::sasl_authenticate::SaslAuthenticateRequest;

@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use corelog_core::id::{ProducerEpoch, ProducerId, Timestamp};
-use corelog_core::record::{BatchBuilder, Codec, NewRecord, Sequence};
-use corelog_tests::live::calls::{self, CallError, LATEST};
-use corelog_tests::live::client::Client;
-use corelog_tests::live::report::{NotPassed, Outcome};
+use corelog_base::id::{ProducerEpoch, ProducerId, Timestamp};
+use corelog_base::record::{BatchBuilder, Codec, NewRecord, Sequence};
+use corelog_live::calls::{self, CallError, LATEST};
+use corelog_live::client::Client;
+use corelog_live::report::{NotPassed, Outcome};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::produce::{
     PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData,

@@ -5,9 +5,9 @@ use std::thread::scope;
 use std::time::Duration;
 
 use bytes::Bytes;
-use corelog_core::record::{BatchBuilder, Codec, NewRecord};
-use corelog_tests::live::calls::{self, CallError};
-use corelog_tests::live::report::{NotPassed, Outcome};
+use corelog_base::record::{BatchBuilder, Codec, NewRecord};
+use corelog_live::calls::{self, CallError};
+use corelog_live::report::{NotPassed, Outcome};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::get_telemetry_subscriptions::GetTelemetrySubscriptionsRequest;
 use corelog_wire::messages::push_telemetry::PushTelemetryRequest;
@@ -95,7 +95,7 @@ fn throw(site: &Site, name: &str, bomb: &Bytes, is_refused: bool) -> Outcome {
 
 /// What the broker says to it.
 fn produced(
-    client: &mut corelog_tests::live::client::Client,
+    client: &mut corelog_live::client::Client,
     topic: Uuid,
     bomb: &Bytes,
 ) -> Result<String, CallError> {

@@ -7,9 +7,9 @@ use std::thread::{self, JoinHandle, sleep};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use corelog_core::record::{BatchBuilder, BatchHeader, Codec, FrameError, NewRecord};
-use corelog_tests::live::calls::{self, CallError, Limits, Place};
-use corelog_tests::live::client::Client;
+use corelog_base::record::{BatchBuilder, BatchHeader, Codec, FrameError, NewRecord};
+use corelog_live::calls::{self, CallError, Limits, Place};
+use corelog_live::client::Client;
 use corelog_wire::uuid::Uuid;
 
 const PAUSE: Duration = Duration::from_millis(10);

@@ -4,9 +4,9 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use corelog_tests::live::calls::{self, FETCH, Limits, METADATA, Place};
-use corelog_tests::live::client::{Client, ClientError};
-use corelog_tests::live::report::{NotPassed, Outcome};
+use corelog_live::calls::{self, FETCH, Limits, METADATA, Place};
+use corelog_live::client::{Client, ClientError};
+use corelog_live::report::{NotPassed, Outcome};
 use corelog_wire::api::Request;
 use corelog_wire::messages::metadata::MetadataRequest;
 use corelog_wire::populate::Seed;

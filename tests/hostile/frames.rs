@@ -3,8 +3,8 @@
 use std::thread::sleep;
 use std::time::Duration;
 
-use corelog_tests::live::client::Client;
-use corelog_tests::live::report::{NotPassed, Outcome};
+use corelog_live::client::Client;
+use corelog_live::report::{NotPassed, Outcome};
 use corelog_wire::api::{ApiKey, Message};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::header::{decode_response, encode_request};

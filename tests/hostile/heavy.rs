@@ -5,13 +5,13 @@ use std::thread::scope;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use corelog_core::id::Timestamp;
-use corelog_core::record::{BatchBuilder, Codec, NewRecord};
-use corelog_tests::live::calls::{
+use corelog_base::id::Timestamp;
+use corelog_base::record::{BatchBuilder, Codec, NewRecord};
+use corelog_live::calls::{
     self, CREATE_TOPICS, CallError, FETCH, Limits, METADATA, NewTopic, Place,
 };
-use corelog_tests::live::client::{Client, ClientError};
-use corelog_tests::live::report::{NotPassed, Outcome, Report};
+use corelog_live::client::{Client, ClientError};
+use corelog_live::report::{NotPassed, Outcome, Report};
 use corelog_wire::api::{ApiKey, EachApi, Request, each_api};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::header::encode_request;

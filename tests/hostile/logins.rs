@@ -10,10 +10,11 @@ use std::time::{Duration, Instant};
 
 use clap::Parser;
 use corelog_client::{ClientSecurity, ClientSettings, SecurityFlags};
-use corelog_tests::live::calls;
-use corelog_tests::live::client::Client;
-use corelog_tests::live::process::{Launch, free_address};
-use corelog_tests::live::report::{NotPassed, Outcome, Report};
+use corelog_live::addresses::free_address;
+use corelog_live::calls;
+use corelog_live::client::Client;
+use corelog_live::process::Launch;
+use corelog_live::report::{NotPassed, Outcome, Report};
 use corelog_wire::header::encode_request;
 use corelog_wire::messages::api_versions::ApiVersionsRequest;
 use corelog_wire::messages::sasl_handshake::SaslHandshakeRequest;
@@ -25,7 +26,7 @@ use crate::site::{Site, Size};
 /// One core with the least memory.
 const SMALL: Size =
     Size { cores: "0", memory_per_core: 64 << 20, resident_max: 80 << 20, creates_topics: false };
-const STORES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../server/security/tests/stores");
+const STORES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../server/security/tests/stores");
 /// The name in the broker's certificate.
 const HOST: &str = "localhost";
 const PATIENCE: Duration = Duration::from_secs(60);

@@ -25,7 +25,7 @@ use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Parser;
-use corelog_tests::live::report::Report;
+use corelog_live::report::Report;
 use corelog_wire::populate::Seed;
 
 use site::{Case, ORDINARY, Site};

@@ -4,8 +4,8 @@
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use corelog_tests::live::calls::{self, CallError, FETCH, Limits, METADATA, NewTopic, Place};
-use corelog_tests::live::report::{NotPassed, Outcome, Report};
+use corelog_live::calls::{self, CallError, FETCH, Limits, METADATA, NewTopic, Place};
+use corelog_live::report::{NotPassed, Outcome, Report};
 use corelog_wire::api::{EachApi, Request, each_api};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 
-use corelog_tests::live::metrics::scrape;
+use corelog_live::metrics::scrape;
 
 const GAUGE: &str = "corelog_heap_peak_bytes";
 const STALLS: &str = "corelog_shard_stalls_total{";

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use corelog_tests::live::report::{NotPassed, Outcome};
+use corelog_live::report::{NotPassed, Outcome};
 use corelog_wire::api::{ApiKey, EachApi, Request, each_api};
 use corelog_wire::frame::PREFIX;
 use corelog_wire::header::{correlation_id, decode_response, encode_request};

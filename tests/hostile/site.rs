@@ -8,11 +8,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::{scope, sleep};
 use std::time::{Duration, Instant};
 
-use corelog_tests::live::calls::{self, CallError, Limits, NewTopic, Place};
-use corelog_tests::live::client::Client;
-use corelog_tests::live::pauses::Pauses;
-use corelog_tests::live::process::{Broker, Launch, free_address};
-use corelog_tests::live::report::{NotPassed, Outcome};
+use corelog_live::addresses::free_address;
+use corelog_live::calls::{self, CallError, Limits, NewTopic, Place};
+use corelog_live::client::Client;
+use corelog_live::pauses::Pauses;
+use corelog_live::process::{Broker, Launch};
+use corelog_live::report::{NotPassed, Outcome};
 use corelog_wire::populate::Seed;
 use corelog_wire::uuid::Uuid;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -127,7 +128,7 @@ impl Site {
         let mut client = broker.connect(SOON)?;
         let topic = NewTopic { name: BYSTANDER, partitions: 1, configs: &[] };
         let topic = calls::create_topic(&mut client, topic)?;
-        let bystander = Bystander::start(broker.address, topic);
+        let bystander = Bystander::start(broker.socket_address(), topic);
         let (heap_peak, checks_timings) = (metrics::heap_peak_bytes(http)?, options.timings);
         let connections = Cell::new(0);
         let pauses = Pauses::watch(size.cores.split(',').count());
@@ -191,7 +192,7 @@ impl Site {
         self.bystander.take();
         self.connections.set(0);
         let before = self.look()?;
-        let (counted, logged) = (metrics::stalls(self.http)?, self.broker.stalls()?.len());
+        let (counted, logged) = (metrics::stalls(self.http)?, self.broker.stalls().len());
         let (words, resident) = self.watch_memory(attack)?;
         let words = words?;
         self.broker.check_alive()?;
@@ -223,7 +224,7 @@ impl Site {
     /// of its own in that interval.
     fn stall_since(&self, counted: usize, logged: usize) -> io::Result<Option<String>> {
         let counted = metrics::stalls(self.http)? - counted;
-        let lines = self.broker.stalls()?.split_off(logged);
+        let lines = self.broker.stalls().split_off(logged);
         // Only a debug build counts its heap.
         let max_step = if self.heap_peak.is_some() { MAX_DEBUG_STEP } else { MAX_RELEASE_STEP };
         for line in &lines {
@@ -294,7 +295,7 @@ impl Site {
     }
 
     fn look(&self) -> io::Result<Seen> {
-        let (descriptors, lines) = (self.broker.descriptors()?, self.broker.log_lines()?);
+        let (descriptors, lines) = (self.broker.descriptors()?, self.broker.log().lines().count());
         Ok(Seen { descriptors, lines })
     }
 

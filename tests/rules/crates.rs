@@ -231,7 +231,6 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
     (
         "tests",
         &[
-            "corelog-client",
             "corelog-core",
             "corelog-mem",
             "corelog-wire",
@@ -241,6 +240,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
         ],
         &["glommio", "tokio"],
     ),
+    ("tests/live", &["corelog-base", "corelog-client", "corelog-wire"], &["glommio", "tokio"]),
     ("tests/runtime", &[], &["glommio"]),
 ];
 

@@ -4,7 +4,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use corelog_tests::live::client::Client;
+use corelog_live::client::Client;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::heartbeat::HeartbeatRequest;
 use corelog_wire::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};

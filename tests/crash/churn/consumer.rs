@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use corelog_tests::live::client::Client;
+use corelog_live::client::Client;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, TopicPartitions,

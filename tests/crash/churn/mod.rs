@@ -12,10 +12,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, sleep};
 use std::time::{Duration, Instant};
 
-use corelog_tests::live::calls::{self, CallError, NewTopic};
-use corelog_tests::live::client::{Client, ClientError};
-use corelog_tests::live::process::{Broker, Launch};
-use corelog_tests::live::report::{NotPassed, Outcome, Report};
+use corelog_live::calls::{self, CallError, NewTopic};
+use corelog_live::client::{Client, ClientError};
+use corelog_live::process::{Broker, Launch};
+use corelog_live::report::{NotPassed, Outcome, Report};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
 use corelog_wire::messages::offset_fetch::{
@@ -100,7 +100,7 @@ fn churn(launch: &Launch, options: &Options) -> Outcome {
     let topic = NewTopic { name: TOPIC, partitions: PARTITIONS, configs: &[] };
     let topic = calls::create_topic(&mut client, topic)?;
     calls::eventually(PATIENCE, || find_coordinator(&mut client, &group(0)))?;
-    let address = broker.address;
+    let address = broker.socket_address();
     let site = Site { address, topic, ledger: Ledger::default(), over: AtomicBool::new(false) };
     let life = options.churn / LIVES;
     let (broker, broken) = thread::scope(|scope| {

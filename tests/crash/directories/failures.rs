@@ -3,9 +3,9 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 
-use corelog_tests::live::calls::{self, Limits, Place};
-use corelog_tests::live::log_dirs;
-use corelog_tests::live::report::Outcome;
+use corelog_live::calls::{self, Limits, Place};
+use corelog_live::log_dirs;
+use corelog_live::report::Outcome;
 use corelog_wire::error_code::ErrorCode::{self, KafkaStorageError};
 
 use super::site::{PARTITIONS, Site, Step, code, expect, soon};

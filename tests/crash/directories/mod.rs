@@ -6,7 +6,7 @@ mod site;
 
 use std::fs;
 
-use corelog_tests::live::report::{Outcome, Report};
+use corelog_live::report::{Outcome, Report};
 
 use crate::options::Options;
 use site::Site;

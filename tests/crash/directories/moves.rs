@@ -4,10 +4,10 @@ use std::io;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use corelog_tests::live::calls::CallError;
-use corelog_tests::live::client::Client;
-use corelog_tests::live::log_dirs::{self, Held};
-use corelog_tests::live::report::Outcome;
+use corelog_live::calls::CallError;
+use corelog_live::client::Client;
+use corelog_live::log_dirs::{self, Held};
+use corelog_live::report::Outcome;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::populate::Seed;
 
@@ -107,7 +107,7 @@ fn load_and_kill(site: &mut Site, writers: &mut [Writer]) -> Step {
     let broker = site.broker.take().ok_or("there is no broker")?;
     let (world, seed) = (&site.world, &mut site.seed);
     let topics = Seed(seed.next_u64());
-    Ok(load(broker.address, world, writers, Some(topics), Duration::ZERO, || {
+    Ok(load(broker.socket_address(), world, writers, Some(topics), Duration::ZERO, || {
         let moved = keep_moving(&mut client, world, &paths, seed);
         world.enter(Phase::Killed);
         broker.kill().and(moved.map_err(|error| io::Error::other(format!("a move: {error}"))))

@@ -6,11 +6,11 @@ use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use corelog_tests::live::calls::{self, CallError, NewTopic};
-use corelog_tests::live::client::Client;
-use corelog_tests::live::log_dirs::{self, Held};
-use corelog_tests::live::process::{Broker, Launch};
-use corelog_tests::live::report::NotPassed;
+use corelog_live::calls::{self, CallError, NewTopic};
+use corelog_live::client::Client;
+use corelog_live::log_dirs::{self, Held};
+use corelog_live::process::{Broker, Launch};
+use corelog_live::report::NotPassed;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::populate::Seed;
 use corelog_wire::uuid::Uuid;

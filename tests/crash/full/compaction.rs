@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::thread::sleep;
 use std::time::Instant;
 
-use corelog_core::record::records::Records;
-use corelog_core::record::{BatchBuilder, Codec, NewRecord, split};
-use corelog_tests::live::calls::{self, CallError, Limits, NewTopic, Place};
-use corelog_tests::live::report::{NotPassed, Outcome, Report};
+use corelog_base::record::records::Records;
+use corelog_base::record::{BatchBuilder, Codec, NewRecord, split};
+use corelog_live::calls::{self, CallError, Limits, NewTopic, Place};
+use corelog_live::report::{NotPassed, Outcome, Report};
 use corelog_wire::error_code::ErrorCode;
 
 use super::{PAUSE, SOON, Site};

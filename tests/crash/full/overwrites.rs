@@ -4,8 +4,8 @@ use std::fs;
 use std::process::Command;
 use std::time::Instant;
 
-use corelog_tests::live::calls;
-use corelog_tests::live::report::{NotPassed, Outcome, Report};
+use corelog_live::calls;
+use corelog_live::report::{NotPassed, Outcome, Report};
 
 use super::{AFTERWARDS, FREED, FULL, FULL_AFTER, SOON, Site};
 use crate::mount::{self, BTRFS, EXT4, XFS};

@@ -8,10 +8,11 @@ use std::sync::atomic::{AtomicI64, Ordering::SeqCst};
 use std::thread::{scope, sleep};
 use std::time::Instant;
 
-use corelog_tests::live::calls::{self, NewTopic};
-use corelog_tests::live::metrics::scrape;
-use corelog_tests::live::process::{Launch, free_address};
-use corelog_tests::live::report::{NotPassed, Outcome};
+use corelog_live::addresses::free_address;
+use corelog_live::calls::{self, NewTopic};
+use corelog_live::metrics::scrape;
+use corelog_live::process::Launch;
+use corelog_live::report::{NotPassed, Outcome};
 use corelog_wire::populate::Seed;
 
 use super::{Fault, Log, PAUSE, RECYCLED_WITHIN, ROUTES, SETTINGS, TOPIC, batch, segments};

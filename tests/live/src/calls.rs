@@ -5,7 +5,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use corelog_core::record::FrameError as BatchFrameError;
+use corelog_base::record::FrameError as BatchFrameError;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::create_partitions::{CreatePartitionsRequest, CreatePartitionsTopic};
 use corelog_wire::messages::create_topics::{

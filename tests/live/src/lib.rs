@@ -3,6 +3,7 @@
 //! Everything is on loopback. The client is small on purpose: one connection, no retries and no
 //! background threads, so that a test knows exactly what was sent and what was answered.
 
+pub mod addresses;
 pub mod calls;
 pub mod client;
 pub mod log_dirs;

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::broker::{BrokerProcess, Directory, corelog, run};
 use crate::quorum::nodes::{Cluster, eventually};
-use crate::releases::wait_until;
+use crate::waits::wait_until;
 use crate::wire::RawConnection;
 use crate::{json, printed, text};
 

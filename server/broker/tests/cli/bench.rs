@@ -4,13 +4,12 @@ use std::fs;
 use std::io::{BufRead, BufReader, Read};
 use std::net::TcpListener;
 use std::process::{Child, ChildStderr, Command, Stdio};
-use std::thread;
-use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use crate::broker::{BrokerProcess, Directory, corelog, run};
+use crate::waits::wait_until;
 use crate::{json, printed, refused, text};
 
 const MAX_BYTES: f64 = (32 << 20) as f64;
@@ -36,11 +35,7 @@ fn start(broker: &BrokerProcess, home: &Directory) -> (Child, BufReader<ChildStd
     let mut line = String::new();
     stderr.read_line(&mut line).expect("UTF-8");
     assert!(line.contains("writing at most 1.0 GiB"), "{line}");
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while !topics(broker).iter().any(|name| name.ends_with("-latency")) {
-        assert!(Instant::now() < deadline, "the first scenario has no topic");
-        thread::sleep(Duration::from_millis(20));
-    }
+    wait_until("the first topic", || topics(broker).iter().any(|name| name.ends_with("-latency")));
     (child, stderr)
 }
 

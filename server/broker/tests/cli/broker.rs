@@ -1,13 +1,23 @@
 //! A broker of one test, on a free port and with a directory of its own.
 
 use std::fs;
-use std::io::{BufRead, BufReader, Read, Write};
-use std::path::PathBuf;
-use std::process::{Child, ChildStderr, ChildStdout, Command, ExitStatus, Output, Stdio};
+use std::io::Write;
+use std::ops::{Deref, DerefMut};
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitStatus, Output, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use rustix::process::{Pid, Signal, kill_process};
+use corelog_live::process::{self, Broker};
+use rustix::process::Signal;
 use rustix::thread::{CpuSet, sched_getaffinity};
+
+use crate::waits::PATIENCE;
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_corelog");
+
+/// Little memory and disk.
+pub(crate) const SMALL: [&str; 3] =
+    ["memory.per.core=128MiB", "journal.file.bytes=8MiB", "journal.files=2"];
 
 /// A directory on a disk (temporary directories are in memory on some machines), removed at the
 /// end of the test.
@@ -19,6 +29,8 @@ impl Directory {
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
         let name = format!("cli-{}-{number}", std::process::id());
         let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
+        // A killed test may have had the same process id.
+        let _ = fs::remove_dir_all(&path);
         fs::create_dir_all(&path).expect("the target directory is writable");
         Directory(path)
     }
@@ -37,13 +49,7 @@ impl Drop for Directory {
 
 /// The binary, with nothing of the environment that is meant for another broker.
 pub(crate) fn corelog() -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_corelog"));
-    for (name, _) in std::env::vars_os() {
-        if ["CORELOG_", "KAFKA_"].iter().any(|prefix| name.to_string_lossy().starts_with(prefix)) {
-            command.env_remove(name);
-        }
-    }
-    command
+    process::command(Path::new(PROGRAM))
 }
 
 pub(crate) fn first_core() -> String {
@@ -53,19 +59,11 @@ pub(crate) fn first_core() -> String {
 
 /// `corelog start` on one core, with little memory and disk.
 pub(crate) fn start_command(directory: &Directory, listen: &str) -> Command {
-    let mut command = corelog();
-    command.args(["start", "--listen", listen, "--cores", &first_core(), "--data-dir"]);
-    command.arg(&directory.0);
+    let settings = SMALL.into_iter().chain(["group.initial.rebalance.delay.ms=0"]);
+    let mut command =
+        process::start_command(Path::new(PROGRAM), &directory.0, listen, &first_core(), settings);
     // It is for clients, and no setting that a broker does not know.
     command.env("CORELOG_BOOTSTRAP", "127.0.0.1:1");
-    for setting in [
-        "memory.per.core=128MiB",
-        "journal.file.bytes=8MiB",
-        "journal.files=2",
-        "group.initial.rebalance.delay.ms=0",
-    ] {
-        command.args(["--set", setting]);
-    }
     command
 }
 
@@ -78,13 +76,8 @@ pub(crate) fn run(mut command: Command, input: &[u8]) -> Output {
     child.wait_with_output().expect("its output")
 }
 
-pub(crate) struct BrokerProcess {
-    child: Child,
-    _stdout: BufReader<ChildStdout>,
-    /// What it said when it was ready.
-    pub(crate) line: String,
-    address: String,
-}
+/// A broker whose failures are those of the test, and the client commands against it.
+pub(crate) struct BrokerProcess(Broker);
 
 impl BrokerProcess {
     pub(crate) fn start(directory: &Directory) -> BrokerProcess {
@@ -107,42 +100,45 @@ impl BrokerProcess {
         BrokerProcess::spawn(command)
     }
 
+    /// On these cores, with no other settings than these.
+    pub(crate) fn start_on_cores(
+        directory: &Directory,
+        cores: &str,
+        settings: &[&str],
+    ) -> BrokerProcess {
+        let (program, settings) = (Path::new(PROGRAM), settings.iter().copied());
+        let command = process::start_command(program, &directory.0, "127.0.0.1:0", cores, settings);
+        BrokerProcess::spawn(command)
+    }
+
     /// Runs a `corelog start` command, and waits until the broker is ready.
-    pub(crate) fn spawn(mut command: Command) -> BrokerProcess {
-        command.stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = command.spawn().expect("the binary starts");
-        let mut stdout = BufReader::new(child.stdout.take().expect("piped"));
-        let mut line = String::new();
-        stdout.read_line(&mut line).expect("UTF-8");
-        let line = line.trim_end().to_owned();
-        let address =
-            line.strip_prefix("corelog ready on ").and_then(|rest| rest.split(',').next());
-        let Some(address) = address.map(str::to_owned) else {
-            let output = child.wait_with_output().expect("its output");
-            panic!("not ready: {line:?} {}", String::from_utf8_lossy(&output.stderr));
-        };
-        BrokerProcess { child, _stdout: stdout, line, address }
+    #[track_caller]
+    pub(crate) fn spawn(command: Command) -> BrokerProcess {
+        BrokerProcess::launch(command).ready()
     }
 
-    pub(crate) fn pid(&self) -> u32 {
-        self.child.id()
+    /// Runs a `corelog start` command that need not become ready.
+    pub(crate) fn launch(command: Command) -> BrokerProcess {
+        BrokerProcess(Broker::spawn(command).expect("the binary starts"))
     }
 
-    pub(crate) fn address(&self) -> &str {
-        &self.address
+    #[track_caller]
+    pub(crate) fn ready(mut self) -> BrokerProcess {
+        self.wait_ready(PATIENCE).expect("it becomes ready");
+        self
+    }
+
+    /// Waits for a log line with these words, and returns it.
+    #[track_caller]
+    pub(crate) fn logs(&self, words: &str) -> String {
+        self.wait_logged(words, PATIENCE).expect("the line is logged")
     }
 
     /// Waits for a log line with these words; the rest of it. The log up to there is gone then.
+    #[track_caller]
     pub(crate) fn logged_after(&mut self, words: &str) -> String {
-        // Byte by byte, so that later lines stay in the pipe.
-        let log = BufReader::with_capacity(1, self.child.stderr.as_mut().expect("piped"));
-        let mut lines = log.lines().map_while(Result::ok);
-        lines.find_map(|line| Some(line.split_once(words)?.1.to_owned())).expect(words)
-    }
-
-    /// The log, for a test that reads it while the broker runs.
-    pub(crate) fn take_log(&mut self) -> ChildStderr {
-        self.child.stderr.take().expect("piped")
+        let line = self.read_log_to(words, PATIENCE).expect("the line is logged");
+        line.split_once(words).expect(words).1.to_owned()
     }
 
     /// A client command against this broker.
@@ -153,34 +149,32 @@ impl BrokerProcess {
     /// The same with standard input.
     pub(crate) fn feed(&self, arguments: &[&str], input: &[u8]) -> Output {
         let mut command = corelog();
-        command.args(arguments).args(["--bootstrap", &self.address]);
+        command.args(arguments).args(["--bootstrap", self.address()]);
         run(command, input)
     }
 
     /// Asks it to end, and waits for that; its exit code and log.
     pub(crate) fn terminate(mut self) -> (ExitStatus, String) {
-        let pid = Pid::from_child(&self.child);
-        kill_process(pid, Signal::TERM).expect("it runs");
-        let mut log = String::new();
-        if let Some(mut stderr) = self.child.stderr.take() {
-            stderr.read_to_string(&mut log).expect("UTF-8");
-        }
-        (self.child.wait().expect("it ends"), log)
+        (self.end(Signal::TERM, PATIENCE).expect("it ends"), self.log())
+    }
+
+    /// Asks it to end, which must succeed.
+    #[track_caller]
+    pub(crate) fn stop(&mut self) {
+        assert!(self.end(Signal::TERM, PATIENCE).expect("it ends").success());
     }
 }
 
-impl Drop for BrokerProcess {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let status = self.child.wait();
-        if std::thread::panicking()
-            && let Some(mut stderr) = self.child.stderr.take()
-        {
-            // Not to the end, since a child of the broker may still have the pipe.
-            let mut log = vec![0; 64 << 10];
-            let len = stderr.read(&mut log).unwrap_or(0);
-            let log = String::from_utf8_lossy(&log[..len]);
-            eprintln!("the broker on {} has ended with {status:?}:\n{log}", self.address);
-        }
+impl Deref for BrokerProcess {
+    type Target = Broker;
+
+    fn deref(&self) -> &Broker {
+        &self.0
+    }
+}
+
+impl DerefMut for BrokerProcess {
+    fn deref_mut(&mut self) -> &mut Broker {
+        &mut self.0
     }
 }

@@ -28,6 +28,7 @@ use corelog_wire::text::Str;
 use serde_json::Value;
 
 use crate::broker::{BrokerProcess, Directory};
+use crate::waits::wait_until;
 use crate::wire::RawConnection;
 use crate::{printed, refused};
 
@@ -86,15 +87,6 @@ fn described(broker: &BrokerProcess, of: Resource, name: &str) -> String {
     let Some(config) = config else { return "nothing".to_owned() };
     let synonyms: Vec<_> = config.synonyms.iter().map(|synonym| synonym.source).collect();
     format!("{} {} {synonyms:?}", config.value.unwrap_or_default(), config.config_source)
-}
-
-#[track_caller]
-fn eventually(mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while !holds() {
-        assert!(Instant::now() < deadline, "not within a minute");
-        sleep(Duration::from_millis(10));
-    }
 }
 
 #[test]
@@ -256,7 +248,7 @@ fn limits_of_connections_count_at_once_over_all_shards() {
         assert_eq!(open.len(), most, "{what}");
     }
     open.pop();
-    eventually(|| served(&broker).is_some());
+    wait_until("a free connection", || served(&broker).is_some());
 }
 
 #[test]
@@ -300,7 +292,7 @@ fn logs_follow_the_dynamic_retention_also_after_a_crash() {
     change(&broker, BROKER, "log.retention.ms=1");
     change(&broker, BROKER, "log.cleaner.io.buffer.size=2000000");
     create("new");
-    eventually(|| log_start(&broker, "old") == 1 && log_start(&broker, "new") == 1);
+    wait_until("retention", || log_start(&broker, "old") == 1 && log_start(&broker, "new") == 1);
     drop(broker);
 
     let mut smaller = crate::broker::corelog();
@@ -309,7 +301,7 @@ fn logs_follow_the_dynamic_retention_also_after_a_crash() {
     smaller.args(start.get_args().map(halved)).args(["--set", often]);
     let broker = BrokerProcess::spawn(smaller);
     printed(broker.feed(&["produce", "old"], b"x\n"));
-    eventually(|| log_start(&broker, "old") == 2);
+    wait_until("retention", || log_start(&broker, "old") == 2);
     assert_eq!(log_start(&broker, "t"), 0);
     // What the memory of this start does not allow is left out, and is in nobody's way.
     assert_eq!(described(&broker, BROKER, "log.cleaner.io.buffer.size"), "524288 5 [5]");
@@ -341,7 +333,7 @@ fn a_throttled_move_goes_on_when_the_throttle_is_removed() {
     sleep(Duration::from_millis(500));
     assert!(!has_moved());
     change(&broker, BROKER, rate);
-    eventually(has_moved);
+    wait_until("the move", has_moved);
 }
 
 /// Asks for a topic `u`, and for a third partition of `t`: on this broker, or on any.

@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::broker::{BrokerProcess, Directory, corelog, first_core};
+use crate::broker::{BrokerProcess, Directory, first_core};
+use crate::waits::wait_until;
 use crate::{json, printed};
 
 /// Five times as many as fit 1 MiB of the key buffer.
@@ -20,13 +21,9 @@ fn written_bytes(broker: &BrokerProcess) -> u64 {
 }
 
 fn start(directory: &Directory, setting: &str) -> BrokerProcess {
-    let mut command = corelog();
-    command.args(["start", "--listen", "127.0.0.1:0", "--cores", &first_core(), "--data-dir"]);
-    command.arg(&directory.0);
     let small = ["memory.per.core=64MiB", "journal.file.bytes=1MiB", "journal.files=2"];
-    let settings = small.into_iter().chain([setting, "log.cleaner.backoff.ms=100"]);
-    command.args(settings.flat_map(|setting| ["--set", setting]));
-    BrokerProcess::spawn(command)
+    let settings = [&small[..], &[setting, "log.cleaner.backoff.ms=100"]].concat();
+    BrokerProcess::start_on_cores(directory, &first_core(), &settings)
 }
 
 fn log(broker: &BrokerProcess) -> Value {
@@ -105,5 +102,5 @@ fn a_node_without_cleaner_threads_starts_and_compacts_nothing() {
     assert_eq!(count(&broker), 4);
     drop(broker);
     let broker = start(&directory, "log.cleaner.threads=1");
-    crate::releases::wait_until("the log is compacted", || count(&broker) < 4);
+    wait_until("the log is compacted", || count(&broker) < 4);
 }

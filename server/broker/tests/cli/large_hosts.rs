@@ -17,7 +17,7 @@ use corelog_wire::messages::produce::{PartitionProduceData, ProduceRequest, Topi
 use rustix::fs::{Mode, OFlags};
 use rustix::process::{Resource, geteuid, getrlimit};
 
-use crate::broker::{BrokerProcess, Directory, corelog, first_core, run, start_command};
+use crate::broker::{BrokerProcess, Directory, first_core, run, start_command};
 use crate::member::GroupMember;
 use crate::wire::RawConnection;
 use crate::{json, printed};
@@ -113,10 +113,7 @@ fn thread_files(broker: &BrokerProcess, file: &str) -> Vec<String> {
 
 /// Starts with the defaults, but for the number of shards.
 fn start(directory: &Directory, shards: usize) -> BrokerProcess {
-    let mut command = corelog();
-    command.args(["start", "--listen", "127.0.0.1:0", "--cores", &first_core()]);
-    command.args(["--set", &format!("shards.per.core={shards}"), "--data-dir"]).arg(&directory.0);
-    BrokerProcess::spawn(command)
+    BrokerProcess::start_on_cores(directory, &first_core(), &[&format!("shards.per.core={shards}")])
 }
 
 /// Whether this process's hard limits let 128 shards start.

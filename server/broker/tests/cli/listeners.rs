@@ -17,7 +17,7 @@ fn each_listener_advertises_its_own_address() {
     ];
     let listen = "PLAINTEXT://127.0.0.1:0,OTHER://127.0.0.1:0";
     let broker = BrokerProcess::start_on(&directory, listen, &settings);
-    let addresses = broker.line.trim_start_matches("corelog ready on ").split(',');
+    let addresses = broker.addresses();
     for (address, expected) in addresses.zip(["first:1", "second:2"]) {
         let answer = RawConnection::open(address).call(12, &MetadataRequest::default());
         let broker = &answer.brokers[0];
@@ -49,7 +49,7 @@ fn a_listeners_own_limits_spare_the_other_listeners() {
     ];
     let listen = "FEW://127.0.0.1:0,SLOW://127.0.0.1:0,OTHER://127.0.0.1:0";
     let broker = BrokerProcess::start_on(&directory, listen, &settings);
-    let addresses = Vec::from_iter(broker.line.trim_start_matches("corelog ready on ").split(','));
+    let addresses = Vec::from_iter(broker.addresses());
     let mut open = Vec::new();
     for (address, others, is_served) in [(0, 1, false), (1, 100, false), (2, 100, true)] {
         open.extend((0..others).map(|_| RawConnection::open(addresses[address])));

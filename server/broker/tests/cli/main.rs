@@ -56,6 +56,7 @@ mod transaction_errors;
 mod transaction_requests;
 mod transactions;
 mod tune;
+mod waits;
 mod wire;
 
 use std::fs;
@@ -330,9 +331,7 @@ fn settings_are_listed_and_checked() {
 
 #[test]
 fn nobody_at_the_address_is_told() {
-    let free = TcpListener::bind("127.0.0.1:0").expect("a free port");
-    let address = free.local_addr().expect("bound").to_string();
-    drop(free);
+    let address = corelog_live::addresses::free_address().expect("a port").to_string();
     for (variable, flags) in [(None, vec!["--bootstrap", &address]), (Some(&address), vec![])] {
         let mut list = corelog();
         list.args(["topic", "list"]).args(flags);

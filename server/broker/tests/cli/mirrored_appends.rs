@@ -14,7 +14,7 @@ use corelog_wire::messages::delete_records::{
 use corelog_wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 
 use crate::broker::{BrokerProcess, Directory};
-use crate::releases::wait_until;
+use crate::waits::wait_until;
 use crate::wire::RawConnection;
 use crate::{json, printed, refused};
 

@@ -10,7 +10,8 @@ use corelog_wire::messages::api_versions::ApiVersionsRequest;
 use corelog_wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use rustix::thread::{CpuSet, sched_getaffinity};
 
-use crate::broker::{BrokerProcess, Directory, corelog};
+use crate::broker::{BrokerProcess, Directory, SMALL};
+use crate::waits::wait_until;
 use crate::wire::RawConnection;
 use crate::{json, printed, refused};
 
@@ -28,13 +29,8 @@ pub(crate) fn cores() -> [usize; 2] {
 fn start(directory: &Directory, cores: &[usize], shards_per_core: u32) -> BrokerProcess {
     let mut cores = Vec::from_iter(cores.iter().map(usize::to_string));
     cores.dedup();
-    let mut command = corelog();
-    command.args(["start", "--listen", "127.0.0.1:0", "--cores", &cores.join(","), "--data-dir"]);
-    command.arg(&directory.0).args(["--set", &format!("shards.per.core={shards_per_core}")]);
-    for setting in ["memory.per.core=128MiB", "journal.file.bytes=8MiB", "journal.files=2"] {
-        command.args(["--set", setting]);
-    }
-    BrokerProcess::spawn(command)
+    let shards = format!("shards.per.core={shards_per_core}");
+    BrokerProcess::start_on_cores(directory, &cores.join(","), &[&SMALL[..], &[&shards]].concat())
 }
 
 fn ask(broker: &BrokerProcess, words: &str) -> String {
@@ -78,17 +74,6 @@ fn load(address: &str, rounds: &AtomicI64, is_over: &AtomicBool) -> Option<()> {
     Some(())
 }
 
-#[track_caller]
-fn eventually(what: &str, holds: impl Fn() -> bool) {
-    for _ in 0..3_000 {
-        if holds() {
-            return;
-        }
-        thread::sleep(Duration::from_millis(20));
-    }
-    panic!("never: {what}");
-}
-
 /// Whether all partitions of a topic are served on this core.
 fn is_on(broker: &BrokerProcess, topic: &str, core: usize) -> bool {
     let output = broker.ask(&["topic", "describe", topic, "-o", "json"]);
@@ -121,8 +106,8 @@ fn pins_change_under_load_and_survive_a_kill_and_other_cores() {
                 ask(&broker, "config set topic hot pinned.cores=");
                 ask(&broker, &format!("config set topic hot pinned.cores={pinned}"));
                 let before = rounds.load(Ordering::SeqCst);
-                eventually("appends go on", || rounds.load(Ordering::SeqCst) > before + 2);
-                eventually("moved", || {
+                wait_until("appends go on", || rounds.load(Ordering::SeqCst) > before + 2);
+                wait_until("moved", || {
                     is_on(&broker, "hot", pinned) && is_on(&broker, "other", other)
                 });
             }
@@ -153,7 +138,7 @@ fn a_new_topic_is_pinned_and_a_malformed_list_is_refused() {
     let broker = start(&directory, &[first, second], 1);
     let config = format!("--config pinned.cores={second},1020-1023");
     ask(&broker, &format!("topic create hot --partitions {PARTITIONS} {config}"));
-    eventually("moved", || is_on(&broker, "hot", second));
+    wait_until("moved", || is_on(&broker, "hot", second));
     for value in ["all", "3-1", "1024", "1,,2"] {
         let output =
             broker.ask(&["config", "set", "topic", "hot", &format!("pinned.cores={value}")]);
@@ -180,7 +165,7 @@ pub(crate) fn repin_without_acks(broker: &BrokerProcess) {
         let operator = scope.spawn(|| {
             for (pinned, other) in [(first, second), (second, first), (first, second)] {
                 ask(broker, &format!("config set topic hot pinned.cores={pinned}"));
-                eventually("moved", || {
+                wait_until("moved", || {
                     is_on(broker, "hot", pinned) && is_on(broker, "other", other)
                 });
             }

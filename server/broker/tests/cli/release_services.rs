@@ -6,7 +6,8 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use crate::broker::{BrokerProcess, corelog, run};
-use crate::releases::{Fixture, wait_until};
+use crate::releases::Fixture;
+use crate::waits::wait_until;
 use crate::{json, printed};
 
 /// The setting that [`check`] needs.

@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use serde_json::json;
 
 use crate::broker::{BrokerProcess, Directory};
-use crate::releases::{Fixture, SETTINGS, archives_in, records, reserve, wait_until};
+use crate::releases::{Fixture, SETTINGS, archives_in, records, reserve};
+use crate::waits::wait_until;
 use crate::{json, printed};
 
 /// The address that `tests/releases/make.py` gives the mirror's source.

@@ -6,13 +6,12 @@ use std::net::TcpListener;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::thread;
-use std::time::{Duration, Instant};
 
 use corelog_wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic, PartitionData};
 use serde_json::{Map, Value, json};
 
 use crate::broker::{BrokerProcess, Directory, corelog, run, start_command};
+use crate::waits::wait_until;
 use crate::wire::RawConnection;
 use crate::{json, printed, refused, release_services};
 
@@ -51,14 +50,6 @@ impl Fixture {
 
     pub(crate) fn each(&self, kind: &str) -> &Map<String, Value> {
         self.expected[kind].as_object().expect("an object")
-    }
-}
-
-pub(crate) fn wait_until(condition: &str, mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while !holds() {
-        assert!(Instant::now() < deadline, "timed out: {condition}");
-        thread::sleep(Duration::from_millis(50));
     }
 }
 

@@ -3,8 +3,8 @@
 use std::fs;
 
 use crate::broker::{BrokerProcess, Directory};
-use crate::releases::wait_until;
 use crate::tiered_topics::{CREATE, ask, start, upload};
+use crate::waits::wait_until;
 use crate::{json, printed};
 
 /// Only the manifest of a shard other than the first may be lost.

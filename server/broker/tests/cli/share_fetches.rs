@@ -1,9 +1,6 @@
 //! Share fetches of partitions on two shards: the limit of records, the end of a connection, and
 //! dead letters. `tests/clients` compares each rule of the protocol with Apache Kafka.
 
-use std::thread;
-use std::time::{Duration, Instant};
-
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::create_topics::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
@@ -21,22 +18,14 @@ use corelog_wire::uuid::Uuid;
 
 use crate::broker::{BrokerProcess, Directory};
 use crate::printed;
+use crate::waits::wait_until;
 use crate::wire::RawConnection;
 
 const PARTITIONS: i32 = 4;
-const PATIENCE: Duration = Duration::from_secs(60);
 const REJECT: i8 = 3;
 
 /// A partition, an offset and a delivery count.
 type Delivery = (i32, i64, i16);
-
-fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let begun = Instant::now();
-    while !holds() {
-        assert!(begun.elapsed() < PATIENCE, "waited in vain for {what}");
-        thread::sleep(Duration::from_millis(10));
-    }
-}
 
 fn create(broker: &BrokerProcess, name: &str, partitions: i32, configs: &[(&str, &str)]) -> Uuid {
     let config = |&(name, value): &(&str, &str)| CreatableTopicConfig {
@@ -75,7 +64,7 @@ fn subscribe(broker: &BrokerProcess, group: &str, configs: &[(&str, &str)]) {
     };
     let find =
         FindCoordinatorRequest { coordinator_keys: vec![group.into()], ..Default::default() };
-    until("an assignment", || {
+    wait_until("an assignment", || {
         connection.call(4, &find);
         let assignment = connection.call(1, &heartbeat).assignment;
         assignment.is_some_and(|assignment| !assignment.topic_partitions.is_empty())
@@ -131,7 +120,7 @@ impl Worker {
     /// Acquires exactly so many records, in order.
     fn take(&mut self, count: usize) -> Vec<Delivery> {
         let mut deliveries = Vec::new();
-        until("records", || {
+        wait_until("records", || {
             deliveries.extend(self.fetch((count - deliveries.len()) as i32, &[]));
             deliveries.len() == count
         });
@@ -181,6 +170,6 @@ fn rejected_records_become_dead_letters_within_the_size_limit() {
         let mut worker = Worker::new(&broker, name, "a", topic);
         let held = worker.take(3);
         assert!(worker.fetch(1, &held).is_empty());
-        until(name, || broker.ask(&["consume", name]).stdout == expected.as_bytes());
+        wait_until(name, || broker.ask(&["consume", name]).stdout == expected.as_bytes());
     }
 }

@@ -1,11 +1,10 @@
 //! The configs of tiered topics, and `corelog topic reclaim`, on a single node.
 
+use std::fs;
 use std::process::{Command, Output};
-use std::time::{Duration, Instant};
-use std::{fs, thread};
 
 use crate::broker::{BrokerProcess, Directory};
-use crate::releases::wait_until;
+use crate::waits::wait_until;
 use crate::{json, printed, text};
 
 pub(crate) const CREATE: &str = "topic create t --config remote.storage.enable=true";
@@ -34,11 +33,7 @@ fn is_offloaded(broker: &BrokerProcess) -> bool {
 /// Produces a record, and waits until only the store has it.
 pub(crate) fn upload(broker: &BrokerProcess, value: &str) {
     printed(broker.feed(&["produce", "t"], value.as_bytes()));
-    let deadline = Instant::now() + Duration::from_secs(30);
-    while !is_offloaded(broker) {
-        assert!(Instant::now() < deadline, "{value}: {:?}", ask(broker, "cluster status"));
-        thread::sleep(Duration::from_millis(20));
-    }
+    wait_until(&format!("{value} is offloaded"), || is_offloaded(broker));
 }
 
 #[test]

@@ -76,7 +76,7 @@ fn a_table_sets_memory_directory_listeners_helpers_and_polling() {
     let expected = [second, first, first, second].map(|core| core.to_string());
     assert_eq!(threads.map(|name| affinity(broker, name)), expected);
 
-    let addresses = broker.line.trim_start_matches("corelog ready on ").split(',');
+    let addresses = broker.addresses();
     for (address, connections) in addresses.zip([3, 10]) {
         for _ in 0..connections {
             RawConnection::open(address).call(12, &MetadataRequest::default());

@@ -12,7 +12,7 @@ use corelog_wire::messages::produce::{PartitionProduceData, ProduceRequest, Topi
 use rustix::thread::{CpuSet, sched_getaffinity};
 
 use super::watched::Watched;
-use crate::broker::{BrokerProcess, Directory, corelog};
+use crate::broker::{BrokerProcess, Directory, SMALL};
 use crate::wire::RawConnection;
 
 /// An idempotent producer's limit.
@@ -189,15 +189,9 @@ fn other_connections_leave_the_core_of_a_pinned_topic() {
     let (Some(first), Some(second)) = (cores.next(), cores.next()) else {
         return eprintln!("skipped: it needs two cores");
     };
-    let (directory, mut command) = (Directory::new(), corelog());
-    command.args(["start", "--listen", "127.0.0.1:0", "--cores", &format!("{first},{second}")]);
-    command.arg("--data-dir").arg(&directory.0);
-    for setting in
-        ["memory.per.core=128MiB", "journal.file.bytes=8MiB", "http.listener=127.0.0.1:0"]
-    {
-        command.args(["--set", setting]);
-    }
-    let mut broker = BrokerProcess::spawn(command);
+    let (directory, cores) = (Directory::new(), format!("{first},{second}"));
+    let settings = [&SMALL[..], &["http.listener=127.0.0.1:0"]].concat();
+    let mut broker = BrokerProcess::start_on_cores(&directory, &cores, &settings);
     let http = broker.logged_after("metrics and health are at http://");
     let watched = Watched { broker, http };
     watched.ask(&format!("topic create t --config pinned.cores={second}"));

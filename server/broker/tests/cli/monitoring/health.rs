@@ -52,7 +52,11 @@ fn a_taken_port_is_an_error_only_if_it_was_asked_for() {
 
     // Whoever has the default port, these cannot both have it.
     let other = Directory::new();
-    let both = [&directory, &other].map(BrokerProcess::start);
+    let both = [&directory, &other].map(|directory| {
+        let mut command = start_command(directory, "127.0.0.1:0");
+        command.env_remove("CORELOG_HTTP_LISTENER");
+        BrokerProcess::spawn(command)
+    });
     let logs = both.map(|broker| broker.terminate().1).concat();
     assert!(logs.contains("WARN metrics and health cannot be served on 127.0.0.1:9404"), "{logs}");
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::watched::{HOUR, Watched};
 use crate::broker::Directory;
-use crate::releases::wait_until;
+use crate::waits::wait_until;
 use crate::{json, printed};
 
 fn start(directory: &Directory, store: &Directory) -> Watched {

@@ -1,24 +1,14 @@
 //! `corelog start --dev --nodes 3`.
 
 use std::fs;
-use std::io::{BufRead, BufReader};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::nodes::{Cluster, PORTS, SMALL, eventually};
 use crate::broker::{BrokerProcess, corelog, run};
+use crate::waits::PATIENCE;
 use crate::{printed, refused};
-
-/// Its nodes end with it.
-struct Supervisor(Child);
-
-impl Drop for Supervisor {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
 
 fn command(cluster: &Cluster, nodes: &str) -> Command {
     let mut command = corelog();
@@ -30,11 +20,12 @@ fn command(cluster: &Cluster, nodes: &str) -> Command {
     command
 }
 
-/// Returns the lines that it prints when all nodes are ready.
-fn start(cluster: &Cluster) -> (Supervisor, Vec<String>) {
-    let mut child = command(cluster, "3").stdout(Stdio::piped()).spawn().expect("it starts");
-    let lines = BufReader::new(child.stdout.take().expect("piped")).lines().map_while(Result::ok);
-    (Supervisor(child), lines.take(5).collect())
+/// Returns the parent of the nodes, and the lines that it prints when all of them are ready.
+fn start(cluster: &Cluster) -> (BrokerProcess, Vec<String>) {
+    let supervisor = BrokerProcess::spawn(command(cluster, "3"));
+    supervisor.wait_printed(&["with: "], PATIENCE).expect("the last line");
+    let lines = supervisor.output().lines().map(str::to_owned).collect();
+    (supervisor, lines)
 }
 
 fn is_running(pid: i32) -> bool {
@@ -62,14 +53,12 @@ fn three_nodes_outlive_one_of_them_stop_together_and_keep_their_data() {
     let mut restart = Command::new("sh");
     restart.args(["-c", &format!("exec {}", lines[4].split_once("with: ").expect("a command").1)]);
     let mut restarted = BrokerProcess::spawn(restart);
-    kill_process(Pid::from_child(&supervisor.0), Signal::INT).expect("our own child");
-    assert!(supervisor.0.wait().expect("it ends").success());
+    assert!(supervisor.end(Signal::INT, PATIENCE).expect("it ends").success());
     assert!(!pids.iter().any(|pid| is_running(*pid)));
     restarted.logged_after("INFO stopped");
 
     refused(&run(command(&cluster, "5"), b""), 2, &["give --nodes and --listen as before"]);
     let (mut supervisor, _) = start(&cluster);
     assert_eq!(eventually(|| client(&["consume", "t", "-n", "1", "--follow"], b"")), "kept\n");
-    kill_process(Pid::from_child(&supervisor.0), Signal::TERM).expect("our own child");
-    assert!(supervisor.0.wait().expect("it ends").success());
+    supervisor.stop();
 }

@@ -1,14 +1,10 @@
 //! Nodes form a cluster from Kafka's usual files, and join one.
 
 use std::fs;
-use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
-use std::process::Stdio;
-
-use rustix::process::{Pid, Signal, kill_process};
 
 use super::nodes::{Cluster, ID, NO_AUTO_JOIN, add_as_logged, create, has, stop};
-use crate::broker::{corelog, run};
+use crate::broker::{BrokerProcess, corelog, run};
 use crate::{printed, refused};
 
 #[test]
@@ -138,12 +134,8 @@ fn an_empty_controller_forms_no_cluster_while_a_broker_of_the_old_one_calls() {
 
     // On a busy machine the broker may need longer than usual to call.
     let patient = ["start", "--set", "controller.quorum.election.timeout.ms=10000"];
-    let mut start = cluster.command(1, &patient);
-    let mut child = start.stderr(Stdio::piped()).spawn().expect("the binary starts");
-    let log = BufReader::new(child.stderr.take().expect("piped")).lines();
-    let outcome = log.map_while(Result::ok).find(|it| it.contains(" the controller quorum"));
-    child.kill().and_then(|()| child.wait()).expect("our own child");
-    let outcome = outcome.expect("a line");
+    let outcome =
+        BrokerProcess::launch(cluster.command(1, &patient)).logs(" the controller quorum");
     assert!(outcome.contains("the broker 2 of an existing cluster"), "{outcome}");
 
     fs::remove_dir_all(cluster.data(1)).expect("it is ours");
@@ -185,15 +177,10 @@ fn a_voter_outwaits_the_registration_timeout_and_a_signal_ends_its_wait() {
         if is_formatted {
             printed(cluster.format(1, &[]));
         }
-        let mut start = cluster.command(1, &["start"]);
-        let mut child = start.stderr(Stdio::piped()).spawn().expect("the binary starts");
-        let mut log = BufReader::new(child.stderr.take().expect("piped")).lines();
-        let waits =
-            log.by_ref().map_while(Result::ok).find(|it| it.contains("without a time limit"));
-        kill_process(Pid::from_child(&child), Signal::TERM).expect("our own child");
-        let status = child.wait().expect("it ends");
-        assert!(status.success(), "{roles}: {status}, {:?}", Vec::from_iter(log));
-        let waits = waits.expect("a warning");
+        let node = cluster.launch(1);
+        let waits = node.logs("without a time limit");
+        let (status, log) = node.terminate();
+        assert!(status.success(), "{roles}: {status}, {log}");
         assert_eq!(waits.contains("meant to be a single node"), !is_formatted, "{waits}");
         assert_eq!(cluster.data(1).join("meta.properties").exists(), is_formatted);
     }

@@ -1,7 +1,7 @@
 //! A request on a connection that was silent for so long that its sender may have retried.
 
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::api_versions::ApiVersionsRequest;
@@ -17,6 +17,7 @@ use corelog_wire::messages::write_txn_markers::{
 use super::links::{assign, configure};
 use super::nodes::{Cluster, create, eventually, stop};
 use crate::json;
+use crate::waits::wait_for;
 use crate::wire::RawConnection;
 
 fn commit(connection: &mut RawConnection) -> ErrorCode {
@@ -30,17 +31,6 @@ fn commit(connection: &mut RawConnection) -> ErrorCode {
 fn end(connection: &mut RawConnection) -> ErrorCode {
     let request = EndTxnRequest { transactional_id: "key".into(), ..Default::default() };
     connection.call(3, &request).error_code
-}
-
-fn wait_for<T>(mut attempt: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + Duration::from_secs(120);
-    loop {
-        if let Some(found) = attempt() {
-            return found;
-        }
-        assert!(Instant::now() < deadline, "the coordinator has not settled");
-        thread::sleep(Duration::from_millis(50));
-    }
 }
 
 #[test]
@@ -59,17 +49,20 @@ fn it_is_refused_and_its_retry_is_served() {
         let find = FindCoordinatorRequest { key: "key".into(), key_type, ..Default::default() };
         let mut finder = RawConnection::open(nodes[0].address());
         let is_found = |id: &i32| *id > 0;
-        let id = wait_for(|| Some(finder.call(3, &find).node_id).filter(is_found));
+        let id =
+            wait_for("the coordinator", || Some(finder.call(3, &find).node_id).filter(is_found));
         let open = || RawConnection::open(nodes[id as usize - 1].address());
         let mut silent = open();
-        wait_for(|| (ask(&mut silent) == served).then_some(()));
+        wait_for("the coordinator", || (ask(&mut silent) == served).then_some(()));
 
         eventually(|| nodes[0].ask(&["cluster", "drain", &id.to_string()]));
-        wait_for(|| (ask(&mut open()) == ErrorCode::NotCoordinator).then_some(()));
+        wait_for("the coordinator", || {
+            (ask(&mut open()) == ErrorCode::NotCoordinator).then_some(())
+        });
         eventually(|| nodes[0].ask(&["cluster", "undrain", &id.to_string()]));
-        wait_for(|| (ask(&mut open()) == served).then_some(()));
+        wait_for("the coordinator", || (ask(&mut open()) == served).then_some(()));
         assert_eq!(ask(&mut silent), ErrorCode::NotCoordinator);
-        wait_for(|| (ask(&mut silent) == served).then_some(()));
+        wait_for("the coordinator", || (ask(&mut silent) == served).then_some(()));
     }
     stop(nodes);
 }
@@ -96,7 +89,9 @@ fn a_java_coordinators_marker_after_a_silence_is_written_only_when_retried() {
     let nodes = cluster.start([1]);
     assign(&nodes[0], "t", &[1]);
     let open = || RawConnection::open(nodes[0].address());
-    wait_for(|| (mark(&mut open(), "admin", &[1]) == ErrorCode::None).then_some(()));
+    wait_for("the coordinator", || {
+        (mark(&mut open(), "admin", &[1]) == ErrorCode::None).then_some(())
+    });
     let end = || {
         let described = json(nodes[0].ask(&["topic", "describe", "t", "-o", "json"]));
         described["partitions"][0]["latest"].as_i64().expect("an offset")
@@ -122,7 +117,9 @@ fn a_java_coordinators_marker_after_a_silence_is_written_only_when_retried() {
         if is_refused {
             let first = mark(&mut silent, client_id, versions);
             assert_eq!(first, ErrorCode::NotLeaderOrFollower, "{row:?}");
-            wait_for(|| (mark(&mut silent, client_id, versions) == ErrorCode::None).then_some(()));
+            wait_for("the coordinator", || {
+                (mark(&mut silent, client_id, versions) == ErrorCode::None).then_some(())
+            });
         } else {
             assert_eq!(mark(&mut silent, client_id, versions), ErrorCode::None, "{row:?}");
         }

@@ -1,12 +1,8 @@
 //! Stale and missing names, and requests that meet a cluster in the middle of a change.
 
 use std::fs;
-use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
-use std::sync::mpsc;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::process::Command;
 
 use corelog_core::id::{ProducerEpoch, ProducerId};
 use corelog_core::record::{BatchBuilder, Codec, NewRecord, Sequence};
@@ -20,6 +16,7 @@ use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 use super::nodes::{Cluster, PORTS, eventually};
 use crate::broker::BrokerProcess;
 use crate::large_hosts::wrapped;
+use crate::waits::wait_until;
 use crate::wire::RawConnection;
 use crate::{pinning, printed, refused};
 
@@ -60,15 +57,6 @@ pub(super) fn configure(cluster: &Cluster, node: u16, more: &str) {
     cluster.configure(node, roles, &format!("{}\n{patient}\n{more}", cluster.servers(1)));
     if !cluster.data(node).exists() {
         printed(cluster.format(node, if node == 1 { &["--standalone"] } else { &[] }));
-    }
-}
-
-#[track_caller]
-pub(super) fn until(what: &str, holds: impl Fn() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(60);
-    while !holds() {
-        assert!(Instant::now() < deadline, "never: {what}");
-        thread::sleep(Duration::from_millis(50));
     }
 }
 
@@ -151,19 +139,11 @@ fn a_follower_leaves_the_wrong_node_when_a_stale_name_is_corrected() {
     let Some(names) = Names::new(&cluster) else { return };
     let ips @ [one, two, three] = &[(); 3].map(|()| Cluster::new().host);
     names.set(&format!("{one} n1\n{three} n2\n{two} n3"));
-    let [mut first, second, _third] = start_named(&cluster, &names, ips);
+    let [first, second, _third] = start_named(&cluster, &names, ips);
     assign(&first, "t", &[2, 1]);
-    let (log, (sender, mismatches)) = (BufReader::new(first.take_log()), mpsc::channel());
-    let lines = log.lines().map_while(Result::ok);
-    thread::spawn(move || {
-        lines
-            .filter(|line| line.contains("leads to node 3, not 2"))
-            .try_for_each(|line| sender.send(line))
-    });
-    let logged = mismatches.recv_timeout(Duration::from_secs(30));
+    first.logs("leads to node 3, not 2");
     names.set(&format!("{one} n1\n{two} n2\n{three} n3"));
-    until("replicated", || [&first, &second].iter().any(|node| is_replicated(node, "t")));
-    assert!(logged.is_ok(), "the follower does not name the wrong node");
+    wait_until("replicated", || [&first, &second].iter().any(|node| is_replicated(node, "t")));
 }
 
 #[test]
@@ -175,7 +155,7 @@ fn a_follower_reaches_a_new_leader_while_no_name_resolves() {
     let [first, _second, _third] = start_named(&cluster, &names, &ips);
     names.set("");
     assign(&first, "t", &[1, 2]);
-    until("replicated", || is_replicated(&first, "t"));
+    wait_until("replicated", || is_replicated(&first, "t"));
 }
 
 #[test]
@@ -197,15 +177,12 @@ fn a_start_waits_for_its_names() {
         if setting.ends_with("overrides") {
             command.args(["--set", &format!("{setting}=late:9")]);
         }
-        let mut node = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("sh");
-        let (mut warning, mut ready) = (String::new(), String::new());
-        _ = BufReader::new(node.stderr.as_mut().expect("piped")).read_line(&mut warning);
-        let is_formatted = cluster.data(1).exists();
-        names.set(&format!("{} late", cluster.host));
-        _ = BufReader::new(node.stdout.as_mut().expect("piped")).read_line(&mut ready);
-        _ = (node.kill(), node.wait());
+        let node = BrokerProcess::launch(command);
+        // Every line has the empty text.
+        let (warning, is_formatted) = (node.logs(""), cluster.data(1).exists());
         assert!(warning.contains(&format!("`{setting}` does not resolve")), "{warning}");
-        assert!(ready.starts_with("corelog ready"), "{setting}: {ready}");
+        names.set(&format!("{} late", cluster.host));
+        node.ready();
         assert_eq!(is_formatted, setting != SERVERS);
     }
 }
@@ -234,12 +211,12 @@ fn a_timeout_spares_the_batches_that_are_committed() {
     let [leader, follower] = cluster.start([1, 2]);
     for (topic, replicas) in [("done", &[1, 2][..]), ("sole", &[1]), ("late", &[1, 2])] {
         assign(&leader, topic, replicas);
-        until("replicated", || is_replicated(&leader, topic));
+        wait_until("replicated", || is_replicated(&leader, topic));
     }
     pause(&follower);
     // The first batch is a retry of one that is committed, so no result depends on the timeout.
     // But a shard that the machine stalls may miss the collection of the results.
-    until("the committed batch is spared", || {
+    wait_until("the committed batch is spared", || {
         let errors = produce(&leader, 1, &[("done", 0), ("sole", 1), ("late", 1)]);
         assert_eq!(errors[1..], [ErrorCode::None, ErrorCode::RequestTimedOut]);
         errors[0] == ErrorCode::None

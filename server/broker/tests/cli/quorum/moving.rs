@@ -7,11 +7,11 @@ use corelog_wire::error_code::ErrorCode;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
-use super::links::until;
 use super::nodes::{Cluster, PORTS, create, eventually};
 use super::operating::{ask, column, finding, healthy, leader, result, status_when, three};
 use super::replica_memory::reassign;
 use crate::broker::{BrokerProcess, corelog, run};
+use crate::waits::wait_until;
 use crate::{printed, refused};
 
 /// At this rate no partition of [`fill`] is copied while a test runs.
@@ -222,7 +222,7 @@ fn a_balance_waits_for_the_reassignments_of_internal_topics_too() {
     drop(four);
     finding(&one, "broker_fenced");
     for topic in ["__consumer_offsets", "t"] {
-        until(topic, || reassign(&one, topic, &[1, 2, 4]) == ErrorCode::None);
+        wait_until(topic, || reassign(&one, topic, &[1, 2, 4]) == ErrorCode::None);
     }
     let both = "(t-0, __consumer_offsets-0)";
     let listed = format!("{both} being reassigned");

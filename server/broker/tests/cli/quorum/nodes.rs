@@ -3,9 +3,10 @@
 use std::fs;
 use std::path::PathBuf;
 use std::process::{Command, Output};
-use std::sync::atomic::{AtomicU8, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
+
+use corelog_live::addresses::free_host;
 
 use crate::broker::{BrokerProcess, Directory, corelog, first_core, run};
 use crate::printed;
@@ -28,9 +29,7 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) fn new() -> Cluster {
-        static NEXT: AtomicU8 = AtomicU8::new(1);
-        let [low, high, ..] = std::process::id().to_le_bytes();
-        let host = format!("127.{}.{low}.{}", high | 0x80, NEXT.fetch_add(1, Ordering::Relaxed));
+        let host = free_host().expect("an address").to_string();
         Cluster { root: Directory::new(), host }
     }
 
@@ -90,13 +89,14 @@ impl Cluster {
         self.run(node, &[&["format", "--cluster-id", ID], flags].concat())
     }
 
+    /// Starts a node that need not become ready.
+    pub(crate) fn launch(&self, node: u16) -> BrokerProcess {
+        BrokerProcess::launch(self.command(node, &["start"]))
+    }
+
     /// Starts the nodes together, and waits until all are ready.
     pub(crate) fn start<const N: usize>(&self, nodes: [u16; N]) -> [BrokerProcess; N] {
-        thread::scope(|scope| {
-            let start =
-                |node| scope.spawn(move || BrokerProcess::spawn(self.command(node, &["start"])));
-            nodes.map(start).map(|starting| starting.join().expect("the node starts"))
-        })
+        nodes.map(|node| self.launch(node)).map(BrokerProcess::ready)
     }
 
     /// A value of a node's `meta.properties`.

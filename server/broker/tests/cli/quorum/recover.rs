@@ -1,12 +1,11 @@
 //! `corelog cluster recover`, after a majority is lost.
 
 use std::fs;
-use std::io::{BufRead, BufReader};
-use std::process::Stdio;
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 
 use super::nodes::{Cluster, add_as_logged, create, has, stop};
+use crate::waits::PATIENCE;
 use crate::{printed, refused, text};
 
 #[test]
@@ -40,13 +39,9 @@ fn a_survivor_founds_a_new_quorum_with_the_topics() {
 fn lose_quorum_directory(cluster: &Cluster, signal: Signal) {
     fs::remove_dir_all(cluster.data(1).join("quorum")).expect("it is ours");
     refused(&cluster.run(1, &["cluster", "recover"]), 1, &["start this node once"]);
-    let mut start = cluster.command(1, &["start"]);
-    let mut waiting = start.stderr(Stdio::piped()).spawn().expect("it starts");
-    let mut log = BufReader::new(waiting.stderr.take().expect("piped")).lines();
-    assert!(log.any(|line| line.expect("text").contains("corelog cluster recover")));
-    kill_process(Pid::from_child(&waiting), signal).expect("our own child");
-    log.for_each(drop);
-    waiting.wait().expect("our own child");
+    let mut waiting = cluster.launch(1);
+    waiting.logs("corelog cluster recover");
+    waiting.end(signal, PATIENCE).expect("it ends");
 }
 
 #[test]

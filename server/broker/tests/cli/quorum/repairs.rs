@@ -3,7 +3,6 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::thread;
-use std::time::{Duration, Instant};
 
 use corelog_core::id::TopicId;
 use corelog_core::record::split;
@@ -17,6 +16,7 @@ use corelog_wire::records::Records;
 use super::nodes::{Cluster, create, eventually, stop};
 use crate::broker::{BrokerProcess, Directory};
 use crate::printed;
+use crate::waits::wait_for;
 use crate::wire::RawConnection;
 
 /// Batches of a topic, with one record each.
@@ -40,21 +40,9 @@ enum Harm {
     Remove,
 }
 
-#[track_caller]
-fn until<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + Duration::from_secs(120);
-    loop {
-        if let Some(result) = attempt() {
-            return result;
-        }
-        assert!(Instant::now() < deadline, "{what}");
-        thread::sleep(Duration::from_millis(100));
-    }
-}
-
 /// The directory of a topic's partition below a data directory, and its leader.
 fn locate(node: &BrokerProcess, topic: &str) -> (PathBuf, u16) {
-    until(topic, || {
+    wait_for(topic, || {
         let request = MetadataRequest { topics: None, ..Default::default() };
         let response = RawConnection::open(node.address()).call(12, &request);
         let found = response.topics.iter().find(|one| one.name.as_deref() == Some(topic))?;
@@ -101,7 +89,7 @@ fn await_batch(node: &BrokerProcess, topic: &str, batch: &[u8]) {
         vec![FetchTopic { topic: topic.into(), partitions: vec![part], ..Default::default() }];
     let request = FetchRequest { topics, ..Default::default() };
     let mut connection = RawConnection::open(node.address());
-    let served = until(topic, || {
+    let served = wait_for(topic, || {
         match connection.call(12, &request).responses.pop()?.partitions.pop()?.records? {
             Records::Bytes(bytes) if !bytes.is_empty() => Some(bytes),
             _ => None,
@@ -126,7 +114,7 @@ fn init_producer(nodes: &[BrokerProcess]) -> (i64, i16) {
     let (transactional_id, transaction_timeout_ms) = (Some("x".into()), 60_000);
     let init =
         InitProducerIdRequest { transactional_id, transaction_timeout_ms, ..Default::default() };
-    until("no transaction coordinator", || {
+    wait_for("no transaction coordinator", || {
         let id = RawConnection::open(nodes[0].address()).call(3, &find).node_id;
         let response = RawConnection::open(nodes.get((id - 1) as usize)?.address()).call(4, &init);
         let identity = (response.producer_id, response.producer_epoch);
@@ -188,7 +176,7 @@ fn a_running_leader_is_repaired_from_its_followers() {
     });
     await_health(&nodes[0]);
     let kept = |node| fs::read_dir(cluster.data(node).join("damaged")).map_or(0, Iterator::count);
-    until("old files stay", || (1..=3).all(|node| kept(node) == 0).then_some(()));
+    wait_for("old files stay", || (1..=3).all(|node| kept(node) == 0).then_some(()));
     let logs = nodes.map(|node| node.terminate().1).concat();
     for (topic, ..) in rows {
         assert!(logs.contains(&format!("{topic}-0 is repaired")), "{topic}: {logs}");
@@ -251,7 +239,7 @@ fn a_single_node_drops_only_the_damaged_offsets_and_keeps_the_file() {
         assert!(skip().contains("no known damage"), "{topic}");
         damage(&data.0.join(locate(&node, topic).0), number, harm);
         assert!(!node.ask(&["consume", topic]).status.success(), "{topic}");
-        until(topic, || skip().contains("dropped offsets: 1;").then_some(()));
+        wait_for(topic, || skip().contains("dropped offsets: 1;").then_some(()));
     }
     drop(node);
     let node = BrokerProcess::start(&data);

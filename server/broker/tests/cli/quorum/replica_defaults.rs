@@ -1,8 +1,9 @@
 //! A cluster without settings for replicas.
 
-use super::links::{is_replicated, until};
+use super::links::is_replicated;
 use super::nodes::{Cluster, eventually};
 use super::operating::{ask, finding, status_when};
+use crate::waits::wait_until;
 use crate::{printed, text};
 
 #[test]
@@ -16,7 +17,7 @@ fn three_brokers_give_a_topic_three_replicas_and_a_minimum_of_two() {
     printed(ask(&one, "topic create pair --replication-factor 2"));
     let has_minimum = |of: &str, minimum: &str| {
         let line = format!("config get {of} min.insync.replicas -o json");
-        until(&line, || {
+        wait_until(&line, || {
             text(&ask(&one, &line).stdout)
                 .replace(' ', "")
                 .contains(&format!("\"value\":\"{minimum}\""))
@@ -35,7 +36,7 @@ fn three_brokers_give_a_topic_three_replicas_and_a_minimum_of_two() {
 
     printed(ask(&one, "config set broker all min.insync.replicas=1"));
     has_minimum("topic t", "1");
-    until("one replica suffices", || is_replicated(&one, "t"));
+    wait_until("one replica suffices", || is_replicated(&one, "t"));
     let status = finding(&one, "low_min_isr").to_string();
     let remedy = "config set broker all --unset min.insync.replicas";
     assert!(status.contains("of 1: later, t\"") && status.contains(remedy), "{status}");

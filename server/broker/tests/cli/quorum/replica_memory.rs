@@ -5,9 +5,10 @@ use corelog_wire::messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
 
-use super::links::{configure, until};
+use super::links::configure;
 use super::nodes::{Cluster, eventually, has};
 use crate::broker::BrokerProcess;
+use crate::waits::wait_until;
 use crate::wire::RawConnection;
 use crate::{printed, refused};
 
@@ -41,7 +42,7 @@ fn new_replicas_must_fit_and_assigned_ones_are_served() {
     printed(create("single", "4", "1"));
     assert_eq!(reassign(&large, "single", &[1, 2]), ErrorCode::PolicyViolation);
     assert_eq!(reassign(&large, "t", &[1]), ErrorCode::None);
-    until("room", || reassign(&large, "single", &[1, 2]) == ErrorCode::None);
+    wait_until("room", || reassign(&large, "single", &[1, 2]) == ErrorCode::None);
     large.logged_after("replica-memory");
     let status = || eventually(|| large.ask(&["cluster", "status"]));
     assert!(!status().contains("replica.memory.bytes"));

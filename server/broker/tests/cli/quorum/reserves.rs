@@ -15,8 +15,9 @@ use corelog_wire::messages::sasl_authenticate::SaslAuthenticateRequest;
 use corelog_wire::messages::sasl_handshake::SaslHandshakeRequest;
 use corelog_wire::messages::write_txn_markers::WriteTxnMarkersRequest;
 
-use super::links::{assign, configure, is_replicated, pause, until};
+use super::links::{assign, configure, is_replicated, pause};
 use super::nodes::{Cluster, PORTS};
+use crate::waits::wait_until;
 use crate::wire::RawConnection;
 
 /// Producers whose batches together are nine times the memory for requests.
@@ -104,7 +105,7 @@ fn new_connections_of_brokers_are_served_while_clients_wait_for_memory() {
         }
         let [leader, follower] = cluster.start([1, 2]);
         assign(&leader, "t", &[1, 2]);
-        until("replicated", || is_replicated(&leader, "t"));
+        wait_until("replicated", || is_replicated(&leader, "t"));
         pause(&follower);
         let request = request(unknown);
         let mut producers = Vec::new();

@@ -13,10 +13,11 @@ use corelog_wire::messages::create_topics::{
 use corelog_wire::text::Str;
 use rustix::process::Signal;
 
-use super::links::{pause, until};
+use super::links::pause;
 use super::nodes::{Cluster, eventually};
 use super::operating::{signal, status_when};
 use crate::broker::{BrokerProcess, corelog, run};
+use crate::waits::wait_until;
 use crate::wire::RawConnection;
 use crate::{printed, refused, text};
 
@@ -342,5 +343,7 @@ fn a_replaced_leader_keeps_its_unreplicated_records_until_the_topic_is_deleted()
     assert!(dumped.contains("only here") && !dumped.contains("shared"), "{dumped}");
     assert_eq!(records(&first, "t"), ["shared"]);
     printed(first.ask(&["topic", "delete", "t"]));
-    until("the kept records are deleted", || fs::read_dir(&kept).is_ok_and(|it| it.count() == 0));
+    wait_until("the kept records are deleted", || {
+        fs::read_dir(&kept).is_ok_and(|it| it.count() == 0)
+    });
 }

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::Read;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::UNIX_EPOCH;
 
 use corelog_core::metadata::registration::StoredRegistration;
@@ -14,6 +13,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::nodes::{Cluster, create, eventually, has, stop};
 use super::operating::{column, healthy, leader};
 use crate::broker::BrokerProcess;
+use crate::waits::PATIENCE;
 
 const TOPIC: &str = "ledger";
 
@@ -168,14 +168,10 @@ fn adopt_inodes(directory: &Path) {
 
 /// Starts a clone of a running node, which must exit with these words.
 fn refused_start(cluster: &Cluster, clone: u16, refusal: &str) {
-    let mut command = cluster.command(clone, &["start"]);
-    let clone = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
-    let mut clone = clone.expect("the binary starts");
-    // Its output ends when it exits, or has the line that says that it is ready.
-    let is_ready = clone.stdout.as_mut().expect("piped").read_exact(&mut [0]).is_ok();
-    clone.kill().expect("it is a child");
-    let log = clone.wait_with_output().expect("it ends").stderr;
-    let log = String::from_utf8_lossy(&log);
+    let mut clone = cluster.launch(clone);
+    // The wait fails as soon as it exits.
+    let (is_ready, log) = (clone.wait_ready(PATIENCE).is_ok(), clone.log());
+    assert!(is_ready || clone.check_alive().is_err(), "it neither starts nor exits: {log}");
     assert!(!is_ready && log.contains(refusal), "{log}");
 }
 

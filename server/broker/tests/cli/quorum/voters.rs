@@ -2,9 +2,9 @@
 
 use std::io;
 use std::net::{Shutdown, TcpListener, TcpStream};
-use std::process::{Child, Command};
+use std::process::Command;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use std::{fs, thread};
 
 use rustix::process::Signal;
@@ -12,40 +12,15 @@ use serde_json::Value;
 
 use super::nodes::{Cluster, create, eventually, has};
 use super::operating::{ask_controller, column, healthy, leader, signal, status_when, three};
-use crate::broker::{corelog, run};
+use crate::broker::{BrokerProcess, corelog, run};
+use crate::waits::wait_until;
 use crate::{printed, text};
 
-#[track_caller]
-fn until(state: &str, holds: impl Fn() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(120);
-    while !holds() {
-        assert!(Instant::now() < deadline, "waiting for {state}");
-        thread::sleep(Duration::from_millis(100));
-    }
-}
-
-/// A node that is not ready. Dropping it kills it.
-struct Starting(Child);
-
-impl Starting {
-    /// Starts a node, and waits for these words in its log.
-    fn until_logged(cluster: &Cluster, node: u16, words: &[&str]) -> Starting {
-        let path = cluster.data(node).with_extension("log");
-        let log = fs::File::create(&path).expect("writable");
-        let mut start = cluster.command(node, &["start"]);
-        start.stdout(log.try_clone().expect("a descriptor")).stderr(log);
-        let started = Starting(start.spawn().expect("the binary starts"));
-        let has = |words: &&str| fs::read_to_string(&path).expect("text").contains(words);
-        until(words[0], || words.iter().any(has));
-        started
-    }
-}
-
-impl Drop for Starting {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+/// Starts a node, and waits for one of these texts in its log or its output.
+fn start_until(cluster: &Cluster, node: u16, texts: &[&str]) -> BrokerProcess {
+    let node = cluster.launch(node);
+    wait_until(texts[0], || texts.iter().any(|text| (node.log() + &node.output()).contains(text)));
+    node
 }
 
 #[test]
@@ -111,8 +86,8 @@ fn a_restored_copy_and_a_lagging_voter_lose_no_topic_after_a_crash_of_all() {
     copy(9, 1);
 
     let waits = ["waiting for the voters [2", "corelog ready on"];
-    let first = Starting::until_logged(&cluster, 1, &["listeners: "]);
-    let _third = Starting::until_logged(&cluster, 3, &waits);
+    let first = start_until(&cluster, 1, &["listeners: "]);
+    let _third = start_until(&cluster, 3, &waits);
     let [second] = cluster.start([2]);
     healthy(&second);
     drop(first);
@@ -177,10 +152,10 @@ fn a_link_to_the_wrong_voter_is_closed() {
     name().target = cluster.controller(other);
     nodes[usize::from(moved - 1)] = None;
     let before = name().links.len();
-    until("links to the wrong node", || name().links.len() >= before + 2);
+    wait_until("links to the wrong node", || name().links.len() >= before + 2);
     name().target = cluster.controller(moved);
     let [moved] = cluster.start([moved]);
-    until("their end", || !name().links.contains(&Some(cluster.controller(other))));
+    wait_until("their end", || !name().links.contains(&Some(cluster.controller(other))));
     healthy(&moved);
 }
 
@@ -192,7 +167,7 @@ fn a_late_heartbeat_keeps_its_connection() {
     let follower = usize::from(leader(&nodes[0]) % 3);
     let links = || names[follower].lock().expect("no panic").links.clone();
     // One for heartbeats, and one for appends.
-    until("two lasting links", || {
+    wait_until("two lasting links", || {
         let before = links();
         thread::sleep(Duration::from_millis(500));
         before.iter().flatten().count() == 2 && before == links()
@@ -208,12 +183,11 @@ fn status_names_the_missing_one_of_three_new_voters_and_one_that_has_just_stoppe
     let cluster = Cluster::new();
     (1..=3).for_each(|node| cluster.configure(node, "controller", &cluster.voters(3)));
     printed(cluster.format(2, &[]));
-    let waiting =
-        [1, 2].map(|node| Starting::until_logged(&cluster, node, &["waiting for node 3"]));
+    let waiting = [1, 2].map(|node| start_until(&cluster, node, &["waiting for node 3"]));
     let missing = format!("waits for node 3 ({} refuses connections)", cluster.controller(3));
     for node in 1..=2 {
         let page = || ask_controller(&cluster, node, "cluster status").stdout;
-        until(&missing, || text(&page()).contains(&missing));
+        wait_until(&missing, || text(&page()).contains(&missing));
     }
     drop(waiting);
 
@@ -240,7 +214,7 @@ fn status_at_the_closed_port_of_a_new_broker_names_the_missing_voter() {
         run(command, b"")
     };
     assert!(text(&status().stderr).contains("--controller"));
-    let _waiting = [1, 2].map(|id| Starting::until_logged(&cluster, id, &["waiting for node 3"]));
-    until("the missing node", || text(&status().stdout).contains("waits for node 3 ("));
+    let _waiting = [1, 2].map(|id| start_until(&cluster, id, &["waiting for node 3"]));
+    wait_until("the missing node", || text(&status().stdout).contains("waits for node 3 ("));
     assert_eq!(status().status.code(), Some(10));
 }

@@ -4,9 +4,8 @@ mod mirrors;
 mod node_ids;
 mod sessions;
 
-use std::fs::{self, File};
-use std::path::PathBuf;
-use std::process::{Child, Output, Stdio};
+use std::fs;
+use std::process::Output;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -31,7 +30,6 @@ use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
 use corelog_wire::messages::init_producer_id::InitProducerIdRequest;
 use corelog_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic};
 use corelog_wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use rustix::process::{Pid, Signal, kill_process};
 
 use super::audit::{CLIENTS, hang_up};
 use super::http::Http;
@@ -41,6 +39,7 @@ use crate::broker::{BrokerProcess, corelog, run};
 use crate::printed;
 use crate::quorum::nodes::{Cluster, PORTS, eventually};
 use crate::transactions::numbered;
+use crate::waits::wait_for;
 
 /// Offsets from a broker's port to those of its controller listeners and of its brokers' listener.
 const CONTROLLER: u16 = 100;
@@ -50,51 +49,6 @@ const NOT_LOADED: &str = "reason=\"the ACLs are not loaded yet";
 const AUTHORIZER: &str = "\
     authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
     super.users=User:node;User:admin";
-
-/// A process that need not become ready. Dropping it kills it.
-struct Node(Child, PathBuf);
-
-impl Node {
-    fn log(&self) -> String {
-        fs::read_to_string(&self.1).expect("UTF-8")
-    }
-
-    #[track_caller]
-    fn logs(&self, words: &str) {
-        let deadline = Instant::now() + TIMEOUT;
-        while !self.log().contains(words) {
-            assert!(Instant::now() < deadline, "{words:?} is not in: {}", self.log());
-            thread::sleep(Duration::from_millis(20));
-        }
-    }
-
-    fn stop(&mut self) {
-        kill_process(Pid::from_child(&self.0), Signal::TERM).expect("it runs");
-        assert!(self.0.wait().expect("it ends").success(), "{}", self.log());
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-        if thread::panicking() {
-            eprintln!("{}:\n{}", self.1.display(), self.log());
-        }
-    }
-}
-
-#[track_caller]
-pub(super) fn until<T>(state: &str, mut find: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        if let Some(found) = find() {
-            return found;
-        }
-        assert!(Instant::now() < deadline, "waiting for {state}");
-        thread::sleep(Duration::from_millis(50));
-    }
-}
 
 /// Nodes whose listeners use mutual TLS, unless their settings say otherwise.
 struct Nodes {
@@ -134,11 +88,8 @@ impl Nodes {
         self.cluster.configure(node, roles, &settings);
     }
 
-    fn launch(&self, node: u16) -> Node {
-        let log = self.cluster.data(node).with_extension("log");
-        let mut command = self.cluster.command(node, &["start"]);
-        command.stdout(Stdio::null()).stderr(File::create(&log).expect("writable"));
-        Node(command.spawn().expect("the binary starts"), log)
+    fn launch(&self, node: u16) -> BrokerProcess {
+        self.cluster.launch(node)
     }
 
     fn call<R: Request>(
@@ -159,7 +110,7 @@ impl Nodes {
     }
 
     /// Starts the controller 1 and the broker 2, and waits until that serves.
-    fn launch_pair(&self, more: &str) -> [Node; 2] {
+    fn launch_pair(&self, more: &str) -> [BrokerProcess; 2] {
         let settings = format!("{}\n{AUTHORIZER}\n{more}", self.cluster.voters(1));
         self.configure(1, "controller", &settings);
         self.configure(2, "broker", &settings);
@@ -178,7 +129,7 @@ impl Nodes {
     ) -> R::Response {
         let client = self.site.client(Ssl, user);
         let call = |node| self.call(&client, node, request).filter(&accept);
-        until(R::API.name(), || (1..=3).find_map(call))
+        wait_for(R::API.name(), || (1..=3).find_map(call))
     }
 
     fn ask(&self, user: &str, node: u16, line: &str, input: &str) -> Output {
@@ -204,7 +155,7 @@ impl Nodes {
             it.topics.first().is_some_and(|topic| topic.partitions[0].error_code == ErrorCode::None)
         };
         let describe = |node| self.call(&client, offset + node, &request);
-        until("the quorum", || (1..=3).filter_map(describe).find(|it| leads(it) && accept(it)))
+        wait_for("the quorum", || (1..=3).filter_map(describe).find(|it| leads(it) && accept(it)))
     }
 
     /// Allows alice everything on the topics and transactional ids that start with `a`.
@@ -254,7 +205,7 @@ impl Nodes {
     /// Only committed records are read.
     fn reads(&self, node: u16, record: &str) {
         let read = || eventually(|| self.ask("alice", node, "consume a", ""));
-        until(record, || read().lines().any(|line| line == record).then_some(()));
+        wait_for(record, || read().lines().any(|line| line == record).then_some(()));
     }
 
     /// Commits a record to `a`. The leader asks the coordinator, and that sends the marker.
@@ -335,7 +286,7 @@ fn mutual_tls_and_acls_cover_replication_forwarding_transactions_and_failover() 
         let fetched = nodes.call(&alice, CONTROLLER + node, &FetchRequest::default());
         assert_eq!(fetched.expect("a response").error_code, denied);
     }
-    let logs = String::from_iter(running.iter().map(Node::log));
+    let logs = String::from_iter(running.iter().map(|node| node.log()));
     let is_audited = |line: &str| line.contains("created topic a") && line.contains("User:alice");
     assert!(logs.lines().any(is_audited), "{logs}");
     assert!(!logs.contains("api=WriteTxnMarkers"), "a coordinator's markers are no admin changes");
@@ -389,7 +340,7 @@ fn a_controller_logs_a_change_even_if_its_client_hangs_up() {
     let names = (0..CLIENTS).map(|client| format!("t{client}t"));
     let created = Vec::from_iter(names.filter(|name| topics.contains(name)));
     assert!(!created.is_empty());
-    created.iter().for_each(|name| controller.logs(&format!("created topic {name}")));
+    created.iter().for_each(|name| _ = controller.logs(&format!("created topic {name}")));
 }
 
 #[test]
@@ -454,8 +405,8 @@ fn a_controllers_http_listener_takes_no_acls_from_an_old_snapshot() {
     let status = |user| http.get("/version", Some(&nodes.site.client(Ssl, user)), "").0;
     let mut running = [1, 2].map(|node| nodes.launch(node));
     nodes.quorum((Ssl, CONTROLLER), have_caught_up);
-    until("the ACLs", || (status("alice") == 200).then_some(()));
-    running.iter_mut().for_each(Node::stop);
+    wait_for("the ACLs", || (status("alice") == 200).then_some(()));
+    running.iter_mut().for_each(BrokerProcess::stop);
     let alone = nodes.launch(1);
     alone.logs("waiting for a leader of the quorum, without");
     assert_eq!(["alice", ADMIN].map(status), [503, 200]);
@@ -464,7 +415,7 @@ fn a_controllers_http_listener_takes_no_acls_from_an_old_snapshot() {
     nodes.call(&alice, CONTROLLER + 1, &BrokerRegistrationRequest::default());
     alone.logs(&format!("api=BrokerRegistration {NOT_LOADED}"));
     let _other = nodes.launch(2);
-    until("the ACLs", || (status("alice") == 200).then_some(()));
+    wait_for("the ACLs", || (status("alice") == 200).then_some(()));
 }
 
 #[test]
@@ -495,7 +446,7 @@ fn scram_from_the_format_forms_a_quorum_renews_its_sessions_and_survives_a_resta
     // Longer than a session.
     thread::sleep(Duration::from_millis(3_500));
     nodes.replicates("second");
-    let logs = String::from_iter(running.iter().map(Node::log));
+    let logs = String::from_iter(running.iter().map(|node| node.log()));
     assert!(!logs.contains("login") && !logs.contains("cannot use"), "{logs}");
     drop(running);
     let [_first, _second, third] = [1, 2, 3].map(|node| nodes.launch(node));

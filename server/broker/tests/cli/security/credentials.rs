@@ -1,8 +1,5 @@
 //! SCRAM credentials from `corelog format` and from requests, on a single node and in a cluster.
 
-use std::thread;
-use std::time::{Duration, Instant};
-
 use corelog_client::{Connection, Options};
 use corelog_security::properties::Properties;
 use corelog_security::protocol::SecurityProtocol::SaslPlaintext;
@@ -16,6 +13,7 @@ use corelog_wire::messages::metadata::MetadataRequest;
 use super::{ADMIN, Site, TIMEOUT, acls, load, tokens};
 use crate::broker::{BrokerProcess, corelog, run};
 use crate::quorum::nodes::{Cluster, ID, eventually, stop};
+use crate::waits::wait_for;
 use crate::{printed, refused};
 
 const FIRST_USER: &str = "SCRAM-SHA-256=[name=root,password=sesame]";
@@ -37,19 +35,6 @@ pub(super) fn login_with(broker: &BrokerProcess, options: &str) -> Option<Connec
 
 fn login(broker: &BrokerProcess, user: &str, password: &str) -> Option<Connection> {
     login_with(broker, &format!("username=\"{user}\" password=\"{password}\""))
-}
-
-/// Waits for a state.
-#[track_caller]
-pub(super) fn until<T>(mut reached: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        if let Some(value) = reached() {
-            return value;
-        }
-        assert!(Instant::now() < deadline, "the state was not reached");
-        thread::sleep(Duration::from_millis(50));
-    }
 }
 
 /// Sets a user's password, or deletes it.
@@ -136,14 +121,15 @@ fn secured_node(more: &str) -> String {
 
 /// Creates the user `ann`, who may list ACLs, and returns a token of hers.
 fn add_ann(broker: &BrokerProcess) -> tokens::Token {
-    let mut root = until(|| login(broker, "root", "sesame"));
+    let mut root = wait_for("the change", || login(broker, "root", "sesame"));
     assert_eq!(alter(&mut root, "ann", Some("hers")), Code::None);
     assert_eq!(acls::create(&mut root, vec![acls::may_list("ann")]), [Code::None]);
-    tokens::create(&mut until(|| login(broker, "ann", "hers")), None, &[], -1).expect("a token")
+    tokens::create(&mut wait_for("the change", || login(broker, "ann", "hers")), None, &[], -1)
+        .expect("a token")
 }
 
 fn check_ann(broker: &BrokerProcess, token: &tokens::Token) {
-    let by_token = until(|| tokens::login(broker, token));
+    let by_token = wait_for("the change", || tokens::login(broker, token));
     for mut ann in [by_token, login(broker, "ann", "hers").expect("a login")] {
         assert_eq!(acls::list(&mut ann, None), Ok(vec!["kafka-cluster".to_owned()]));
         assert_eq!(acls::delete(&mut ann, 1), Err(Code::ClusterAuthorizationFailed));
@@ -184,9 +170,11 @@ fn a_new_cluster_replicates_as_its_first_user_and_shares_users_acls_and_tokens()
     // A forwarded request that is retried may have created a second token.
     let before = tokens::owners(&mut ann).expect("allowed").len();
     assert_eq!(tokens::expire(&mut ann, &token, 0), Code::None);
-    until(|| tokens::owners(&mut ann).is_ok_and(|all| all.len() < before).then_some(()));
+    wait_for("the change", || {
+        tokens::owners(&mut ann).is_ok_and(|all| all.len() < before).then_some(())
+    });
     assert_eq!(acls::delete(&mut login(&nodes[1], "root", "sesame").expect("a login"), 1), Ok(1));
-    until(|| acls::list(&mut ann, None).err());
+    wait_for("the change", || acls::list(&mut ann, None).err());
     stop(nodes);
 }
 
@@ -202,9 +190,9 @@ fn users_acls_and_tokens_survive_the_growth_of_a_single_node() {
     let nodes = cluster.start([1, 2, 3]);
     check_ann(&nodes[2], &token);
     let mut by_token = tokens::login(&nodes[2], &token).expect("a login");
-    let mut root = until(|| login(&nodes[0], "root", "sesame"));
+    let mut root = wait_for("the change", || login(&nodes[0], "root", "sesame"));
     assert_eq!(alter(&mut root, "ann", None), Code::None);
-    until(|| by_token.call(&MetadataRequest::default()).err());
+    wait_for("the change", || by_token.call(&MetadataRequest::default()).err());
     assert!(tokens::login(&nodes[2], &token).is_none());
     stop(nodes);
 }

@@ -1,19 +1,17 @@
 //! `corelog start --dev --secure`.
 
 use std::fs;
-use std::io::{BufRead, BufReader};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
-
-use rustix::process::{Pid, Signal, kill_process};
+use std::process::Command;
 
 use crate::broker::{BrokerProcess, Directory, corelog, run, start_command};
 use crate::printed;
+use crate::waits::PATIENCE;
 
 /// A node, or the parent of a cluster's nodes.
 struct Running {
-    child: Child,
+    process: BrokerProcess,
     /// Its output up to the last command that it suggests.
     lines: Vec<String>,
 }
@@ -24,11 +22,11 @@ impl Running {
         command.args(["--dev", "--secure", "--set", "http.listener=off"]).args(more);
         command.args(["--set=schema.registry.listener=off", "--set=rest.listener=off"]);
         command.arg("--set=console.listener=off");
-        let mut child = command.stdout(Stdio::piped()).spawn().expect("it starts");
-        let output = BufReader::new(child.stdout.take().expect("piped")).lines();
-        let is_last = |line: &str| line.starts_with("  kcat ") || line.contains("start again");
-        let lines = output.map_while(Result::ok).take_while(|line| !is_last(line));
-        Running { lines: lines.collect(), child }
+        let process = BrokerProcess::spawn(command);
+        let last = process.wait_printed(&["  kcat ", "start again"], PATIENCE).expect("a banner");
+        let output = process.output();
+        let lines = output.lines().take_while(|line| *line != last).map(str::to_owned);
+        Running { lines: lines.collect(), process }
     }
 
     /// Runs the printed `corelog` command, with other words in place of `topic list`.
@@ -42,10 +40,9 @@ impl Running {
 
     /// Whether `admin` logs in with this password, by each mechanism.
     fn logins(&self, directory: &Directory, password: &str) -> [bool; 3] {
-        let address = self.lines[0].trim_start_matches("corelog ready on ").split(',').next();
         ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN"].map(|mechanism| {
             let mut list = corelog();
-            list.args(["topic", "list", "--bootstrap", address.expect("an address")]);
+            list.args(["topic", "list", "--bootstrap", self.process.address()]);
             list.args(["--sasl-user", "admin", "--sasl-mechanism", mechanism, "--tls-ca"]);
             list.arg(directory.0.join("security/ca.pem")).env("CORELOG_SASL_PASSWORD", password);
             run(list, b"").status.success()
@@ -53,15 +50,7 @@ impl Running {
     }
 
     fn stop(mut self) {
-        kill_process(Pid::from_child(&self.child), Signal::TERM).expect("our own child");
-        assert!(self.child.wait().expect("it ends").success());
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+        self.process.stop();
     }
 }
 
@@ -77,9 +66,8 @@ fn a_directory_with_data_is_secured_and_its_files_are_reused() {
         || ["client.properties", "ca.pem"].map(|name| fs::read(files.join(name)).expect(name));
     let running = Running::start(&directory, "127.0.0.1:0", &[]);
     assert!(running.ask("topic list").contains("earlier"));
-    let address = running.lines[0].trim_start_matches("corelog ready on ").split(',').next();
     let mut stranger = corelog();
-    stranger.args(["topic", "list", "--bootstrap", address.expect("an address")]);
+    stranger.args(["topic", "list", "--bootstrap", running.process.address()]);
     assert!(!run(stranger, b"").status.success());
     let paths = fs::read_dir(&files).expect("made").map(|entry| entry.expect("an entry").path());
     for path in paths.chain([files.clone()]) {
@@ -126,9 +114,8 @@ fn the_first_password_ends_with_a_change_or_a_removal_also_after_a_restart() {
 
 #[test]
 fn three_nodes_replicate_with_no_secret_in_their_arguments_or_settings() {
-    // Voters need fixed ports, so no other test has this address.
-    let [low, high, ..] = std::process::id().to_le_bytes();
-    let (directory, listen) = (Directory::new(), format!("127.{}.{low}.1:22090", high | 0x80));
+    let host = corelog_live::addresses::free_host().expect("an address");
+    let (directory, listen) = (Directory::new(), format!("{host}:22090"));
     let running = Running::start(&directory, &listen, &["--nodes", "3"]);
     assert!(running.ask("topic create t").contains("replication factor 3"));
     let password = fs::read_to_string(directory.0.join("security/password")).expect("a password");

@@ -18,11 +18,11 @@ use corelog_wire::messages::{
 };
 use corelog_wire::text::Str;
 
-use super::cluster::until;
 use super::rights::creation;
 use super::{ADMIN, HOST, Secured};
 use crate::broker::{corelog, run};
 use crate::printed;
+use crate::waits::wait_for;
 
 pub(super) const DONE: ErrorCode = ErrorCode::None;
 const SECRET: &str = "hunter2";
@@ -229,13 +229,13 @@ pub(super) fn check_steps(connect: impl Fn(&str) -> Stream, node: i32, source: &
                 || matches!(code, UnknownTopicOrPartition | ErrorCode::LeaderNotAvailable);
             code == expected || !is_early
         };
-        let found = until(&line, || Some(send(stream, &line)).filter(is_final));
+        let found = wait_for(&line, || Some(send(stream, &line)).filter(is_final));
         assert_eq!(found, *expected, "{user}: {line}");
         if found == DONE {
             // A broker that has a later change has this one too.
             let mark = format!("look step{index}");
             assert_eq!(send(&mut streams[0], &mark.replace("look", "create")), DONE);
-            until(&mark, || (send(&mut streams[0], &mark) == DONE).then_some(()));
+            wait_for(&mark, || (send(&mut streams[0], &mark) == DONE).then_some(()));
         }
     }
     let admin = &mut streams[0];
@@ -265,7 +265,7 @@ fn check_limits(admin: &mut Stream, source: &str) {
         let expected = if index < MAX_MIRRORS { DONE } else { PolicyViolation };
         assert_eq!(send(admin, &format!("set *{line}")), expected, "{index}");
     }
-    until("the last part", || described(admin, "*").contains("credentials.23= ").then_some(()));
+    wait_for("the last part", || described(admin, "*").contains("credentials.23= ").then_some(()));
 }
 
 /// The log of the node that has decided [`STEPS`].

@@ -23,11 +23,8 @@ mod transport;
 mod without_kerberos;
 
 use std::fs;
-use std::io::{BufRead, BufReader};
 use std::process::{Command, ExitStatus, Output};
-use std::sync::{Arc, Mutex};
-use std::thread::{self, JoinHandle};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use corelog_client::{ClientError, ClientSecurity, Connection, Options, Stream, StreamError};
 use corelog_security::endpoint::EndpointSettings;
@@ -121,6 +118,7 @@ impl Site {
             format!("super.users=User:{ADMIN};User:CN={ADMIN}"),
             "connection.failed.authentication.delay.ms=10".into(),
             "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512".into(),
+            "http.listener=off".into(),
             "ssl.keystore.type=PEM".into(),
             format!("ssl.keystore.location={}", self.path("server.pem")),
             "ssl.truststore.type=PEM".into(),
@@ -143,21 +141,15 @@ impl Site {
         lines.extend(settings.iter().map(|setting| (*setting).to_owned()));
         let listeners = Vec::from_iter(protocols.iter().map(|name| format!("{name}://{HOST}:0")));
         let mut command = start_command(&self.data, &listeners.join(","));
+        command.env_remove("CORELOG_HTTP_LISTENER");
         command.args(["--config", &self.write("server.properties", &lines.join("\n"))]);
         command
     }
 
     /// Runs [`Site::command`], and waits until the broker is ready.
     pub(crate) fn start(self, protocols: &[SecurityProtocol], settings: &[&str]) -> Secured {
-        let mut broker = BrokerProcess::spawn(self.command(protocols, settings));
-        let log = Arc::new(Mutex::new(String::new()));
-        let (pipe, text) = (BufReader::new(broker.take_log()), log.clone());
-        let reader = thread::spawn(move || {
-            for line in pipe.lines().map_while(Result::ok) {
-                text.lock().expect("not poisoned").push_str(&(line + "\n"));
-            }
-        });
-        Secured { broker, site: self, protocols: protocols.to_vec(), log, reader }
+        let broker = BrokerProcess::spawn(self.command(protocols, settings));
+        Secured { broker, site: self, protocols: protocols.to_vec() }
     }
 }
 
@@ -166,8 +158,6 @@ pub(crate) struct Secured {
     pub(crate) broker: BrokerProcess,
     pub(crate) site: Site,
     protocols: Vec<SecurityProtocol>,
-    log: Arc<Mutex<String>>,
-    reader: JoinHandle<()>,
 }
 
 impl Secured {
@@ -178,8 +168,7 @@ impl Secured {
 
     pub(crate) fn address(&self, protocol: SecurityProtocol) -> &str {
         let place = self.protocols.iter().position(|one| *one == protocol).expect("a listener");
-        let mut addresses = self.broker.line.trim_start_matches("corelog ready on ").split(',');
-        addresses.nth(place).expect("an address")
+        self.broker.addresses().nth(place).expect("an address")
     }
 
     /// A stream to a listener, secured by a client's settings.
@@ -232,28 +221,18 @@ impl Secured {
 
     /// The broker's log so far.
     pub(crate) fn log(&self) -> String {
-        self.log.lock().expect("not poisoned").clone()
+        self.broker.log()
     }
 
     /// Waits for a log line with these words, and returns it.
     #[track_caller]
     pub(crate) fn logged(&self, words: &str) -> String {
-        let deadline = Instant::now() + TIMEOUT;
-        loop {
-            let log = self.log();
-            if let Some(line) = log.lines().find(|line| line.contains(words)) {
-                return line.to_owned();
-            }
-            assert!(Instant::now() < deadline, "{words:?} is not in: {log}");
-            thread::sleep(Duration::from_millis(10));
-        }
+        self.broker.logs(words)
     }
 
     /// Stops the broker. Returns its exit status, its whole log, and the site for a restart.
     pub(crate) fn stop(self) -> (ExitStatus, String, Site) {
-        let (status, _) = self.broker.terminate();
-        self.reader.join().expect("the log is read");
-        let log = self.log.lock().expect("not poisoned").clone();
+        let (status, log) = self.broker.terminate();
         (status, log, self.site)
     }
 }

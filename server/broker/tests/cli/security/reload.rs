@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
 use corelog_client::Stream;
 use corelog_security::protocol::SecurityProtocol::Ssl;
@@ -21,23 +21,15 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::http::{Http, LISTENER};
 use super::transport::{batch, produce, produced};
-use super::{ADMIN, HOST, Secured, Site, TIMEOUT};
+use super::{ADMIN, HOST, Secured, Site};
 use crate::printed;
+use crate::waits::wait_until;
 
 const KEYSTORE: &str = "listener.name.ssl.ssl.keystore.location";
 const TRUSTSTORE: &str = "listener.name.ssl.ssl.truststore.location";
 
 fn renewal(site: &Site) -> Issued {
     site.authority.issue("broker", &[HOST, "localhost"])
-}
-
-#[track_caller]
-fn wait_until(mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + TIMEOUT;
-    while !holds() {
-        assert!(Instant::now() < deadline, "the state was not reached");
-        thread::sleep(Duration::from_millis(50));
-    }
 }
 
 /// Whether a new connection gets this certificate.
@@ -170,7 +162,7 @@ fn revocation_in_kafka_opts_needs_lists_and_these_close_open_connections() {
         [secured.try_connect(Ssl, alice.clone()).expect("valid"), secured.connect("bob")];
     let certificate = fs::read_to_string(site.path("alice.pem")).expect("written");
     site.write("crl", &site.authority.revoke(&[&certificate], until));
-    wait_until(|| secured.try_connect(Ssl, alice.clone()).is_err());
+    wait_until("the reload", || secured.try_connect(Ssl, alice.clone()).is_err());
     assert_eq!(open.each_mut().map(|one| one.call(&request).is_ok()), [false, true]);
 }
 
@@ -181,15 +173,17 @@ fn swap_files(secured: &Secured) {
     let linked = renewal(site);
     symlink(site.write("linked.pem", &linked.keystore()), site.path("link")).expect("a link");
     fs::rename(site.path("link"), site.path("server.pem")).expect("renamed");
-    wait_until(|| serves(secured, &linked));
+    wait_until("the reload", || serves(secured, &linked));
     let next = renewal(site);
     site.write("server.pem", &next.keystore()[..400]);
     assert!(secured.logged("listener SSL keeps its old certificates").contains("no END line"));
-    wait_until(|| metric("corelog_tls_refused_listeners 1"));
+    wait_until("the reload", || metric("corelog_tls_refused_listeners 1"));
     assert!(metric("corelog_tls_reload_failures_total 1") && serves(secured, &linked));
     site.write("server.pem", &next.keystore());
     hang_up(secured);
-    wait_until(|| serves(secured, &next) && metric("corelog_tls_refused_listeners 0"));
+    wait_until("the reload", || {
+        serves(secured, &next) && metric("corelog_tls_refused_listeners 0")
+    });
     hang_up(secured);
     secured.logged("the certificates of listener SSL are unchanged");
 }
@@ -208,13 +202,13 @@ fn swap_by_config(secured: &Secured) -> Issued {
     let (moved, last) = (renewal(site), renewal(site));
     let path = site.write("moved.pem", &moved.keystore());
     assert_eq!(set_keystore(secured, &path), (ErrorCode::None, String::new()));
-    wait_until(|| serves(secured, &moved));
+    wait_until("the reload", || serves(secured, &moved));
     // The same value again, with another content.
     site.write("moved.pem", "");
     assert_eq!(set_keystore(secured, &path).0, ErrorCode::InvalidRequest);
     site.write("moved.pem", &last.keystore());
     assert_eq!(set_keystore(secured, &path).0, ErrorCode::None);
-    wait_until(|| serves(secured, &last));
+    wait_until("the reload", || serves(secured, &last));
     last
 }
 

@@ -11,9 +11,10 @@ use corelog_wire::messages::delegation_tokens::{
 };
 use corelog_wire::messages::metadata::MetadataRequest;
 
-use super::credentials::{login_with, until};
+use super::credentials::login_with;
 use super::{ADMIN, Site, acls};
 use crate::broker::BrokerProcess;
+use crate::waits::wait_for;
 
 pub(super) const SETTINGS: [&str; 2] =
     ["delegation.token.secret.key=the-key", "delegation.token.expiry.check.interval.ms=100"];
@@ -85,10 +86,10 @@ fn a_token_has_its_owners_rights_until_it_expires() {
     assert_eq!(expire(&mut bob, &token, -1), Code::None);
     assert_eq!(renew(&mut bob, &token), Code::DelegationTokenNotFound);
     assert!(login(&secured.broker, &token).is_none());
-    until(|| by_token.call(&MetadataRequest::default()).err());
+    wait_for("the change", || by_token.call(&MetadataRequest::default()).err());
 
     create(&mut bob, None, &[], 1).expect("a token");
-    until(|| (owners(&mut admin) == Ok(Vec::new())).then_some(()));
+    wait_for("the change", || (owners(&mut admin) == Ok(Vec::new())).then_some(()));
     let (_, log, _) = secured.stop();
     assert!(!log.contains(&BASE64_STANDARD.encode(&token.hmac)) && !log.contains("the-key"));
 }

@@ -4,8 +4,9 @@ use corelog_client::{Connection, Options};
 use corelog_security::protocol::SecurityProtocol::SaslSsl;
 use corelog_wire::messages::broker_registration::BrokerRegistrationRequest;
 
-use super::{ADMIN, AUTHORIZER, COMBINED, CONTROLLER, Nodes, TIMEOUT, load, until};
+use super::{ADMIN, AUTHORIZER, COMBINED, CONTROLLER, Nodes, TIMEOUT, load};
 use crate::quorum::nodes::eventually;
+use crate::waits::wait_for;
 use crate::{printed, refused};
 
 #[test]
@@ -32,5 +33,5 @@ fn a_controller_closes_the_session_of_a_removed_user() {
     session.call(&request).expect("a response");
     refused(&nodes.ask(ADMIN, 1, "user remove node", ""), 1, &["active controller logs in"]);
     printed(nodes.ask(ADMIN, 1, "user remove carol", ""));
-    until("the end of the session", || session.call(&request).err());
+    wait_for("the end of the session", || session.call(&request).err());
 }
