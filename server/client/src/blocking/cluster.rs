@@ -26,7 +26,7 @@ pub struct Cluster<E = Failure> {
     pub(super) context: Context,
     pub(super) isolation: Isolation,
     /// The addresses of `--bootstrap`.
-    seeds: Vec<String>,
+    servers: Vec<String>,
     /// The broker that is asked for metadata.
     bootstrap: Connection,
     /// Whether another broker is to take its place.
@@ -46,12 +46,12 @@ impl<E: Fault> Cluster<E> {
     /// # Errors
     /// That of the last one.
     pub fn open(bootstrap: &str, context: Context) -> Result<Self, ClientError> {
-        let seeds: Vec<String> = bootstrap.split(',').map(|one| one.trim().to_owned()).collect();
+        let servers: Vec<String> = bootstrap.split(',').map(|one| one.trim().to_owned()).collect();
         Ok(Cluster {
-            bootstrap: context.open_any(&seeds)?,
+            bootstrap: context.open_any(&servers)?,
             context,
             isolation: Isolation::default(),
-            seeds,
+            servers,
             is_suspect: false,
             has_several: false,
             controller: -1,
@@ -189,17 +189,18 @@ impl<E: Fault> Cluster<E> {
     /// The addresses to try for metadata, in order.
     pub fn candidates(&self) -> Vec<String> {
         let listed = self.addresses.values().filter(|_| self.has_several);
-        rotated(listed.cloned().collect(), &self.seeds, self.bootstrap.address())
+        rotated(listed.cloned().collect(), &self.servers, self.bootstrap.address())
     }
 }
 
-/// The listed brokers from the one after `current` on, then the other seeds, and `current` last.
-fn rotated(mut listed: Vec<String>, seeds: &[String], current: &str) -> Vec<String> {
+/// The listed brokers from the one after `current` on, then the other bootstrap servers, and
+/// `current` last.
+fn rotated(mut listed: Vec<String>, servers: &[String], current: &str) -> Vec<String> {
     let at = listed.iter().position(|address| address == current).unwrap_or(0);
     listed.rotate_left(at);
-    for seed in seeds {
-        if !listed.contains(seed) {
-            listed.push(seed.clone());
+    for server in servers {
+        if !listed.contains(server) {
+            listed.push(server.clone());
         }
     }
     listed.retain(|address| address != current);
@@ -241,14 +242,14 @@ mod tests {
     #[test]
     fn the_current_broker_is_tried_last() {
         let split = |text: &str| text.chars().map(String::from).collect::<Vec<_>>();
-        for (listed, seeds, current, expected) in [
+        for (listed, servers, current, expected) in [
             ("", "a", "a", "a"),
             ("", "abc", "b", "acb"),
             ("abc", "b", "b", "cab"),
             ("abc", "xc", "c", "abxc"),
             ("ab", "xy", "x", "abyx"),
         ] {
-            assert_eq!(rotated(split(listed), &split(seeds), current).concat(), expected);
+            assert_eq!(rotated(split(listed), &split(servers), current).concat(), expected);
         }
     }
 }
