@@ -7,6 +7,7 @@ import subprocess
 from tests.clients.suite.report import eventually
 from tests.clients.suite.tools import checked
 from tests.cluster.ports import free_port
+from tests.cluster.processes import spawn
 
 REALM = "CORELOG.TEST"
 BROKER = f"kafka/localhost@{REALM}"
@@ -68,7 +69,7 @@ class Kdc:
         for name, principal in PRINCIPALS.items():
             checked(["kadmin.local", "addprinc", "-randkey", principal])
             checked(["kadmin.local", "ktadd", "-k", self.keytab(name), principal])
-        self.process = subprocess.Popen(["krb5kdc", "-n"], stderr=subprocess.DEVNULL)
+        self.process = spawn(["krb5kdc", "-n"], stderr=subprocess.DEVNULL)
 
     def keytab(self, name):
         return str(self.directory / f"{name}.keytab")

@@ -1,4 +1,4 @@
-"""Searches everything that the broker shows for the suite's secrets."""
+"""Searches texts for the suite's secrets."""
 
 import base64
 import hashlib
@@ -8,7 +8,6 @@ import pathlib
 from tests.clients.differential.connection import Connection
 from tests.clients.security.secured import MECHANISMS, Secured
 from tests.clients.suite.report import expect
-from tests.clients.suite.tools import CONFIGS, checked
 from tests.cluster.logs import logged
 
 # How the `Debug` of Rust's `Bytes` prints each byte.
@@ -33,7 +32,7 @@ def scram_secrets(node: Secured, user: str, password: str) -> set[bytes]:
     """A user's salts, from the node's challenges, and the keys that RFC 5802 derives with them."""
     found = set()
     for mechanism, digest in zip(MECHANISMS[1:3], ("sha256", "sha512"), strict=True):
-        connection = Connection(node.broker.address)
+        connection = Connection((node.broker.host, node.broker.port))
         connection.send("SaslHandshake", 1, Mechanism=mechanism)
         answer = connection.send("SaslAuthenticate", 2, AuthBytes=f"n,,n={user},r=nonce".encode())
         expect(answer["ErrorCode"], 0, f"the error of a challenge by {mechanism}")
@@ -57,31 +56,3 @@ def check_log(secrets: set[str | bytes], log: pathlib.Path) -> None:
     expect_none(secrets, text, log)
     faults = [line for line in text.splitlines() if " ERROR " in line or "panicked" in line]
     expect(faults, [], f"errors in {log}")
-
-
-def run_all(report, corelog, console, secrets):
-    node = console.node
-    config = node.broker.command[node.broker.command.index("--config") + 1]
-
-    def log():
-        check_log(secrets, node.log)
-
-    def described():
-        text = console.admin(CONFIGS, "--describe", "--broker", "1", "--all")
-        assert "ssl.keystore.password=null sensitive=true" in text, text
-        expect_none(secrets, text, "DescribeConfigs")
-
-    def listed():
-        client = ["--bootstrap", node.bootstrap("CLEAR")]
-        client += ["--command-config", console.config("admin")]
-        for arguments in (["list"], ["check", config], ["get", "broker", "1", *client]):
-            text = checked([corelog, "config", *arguments])
-            assert "ssl.keystore.password" in text, text
-            expect_none(secrets, text, f"corelog config {arguments[0]}")
-
-    def process_list():
-        arguments = pathlib.Path(f"/proc/{node.broker.process.pid}/cmdline").read_text()
-        expect_none(secrets, arguments, "the broker's arguments")
-
-    for check in (described, listed, process_list, log):
-        report.test(f"security/secrets/{check.__name__.replace('_', '-')}", check)

@@ -1,4 +1,4 @@
-"""Each client logs in by each of its mechanisms, with right and with wrong credentials.
+"""The right and the wrong logins of each mechanism, and how a client tries one.
 
 An adapter gets {"op": "login", "login": Login}. It connects, writes `value` to `topic` `records`
 times, reads the last one back, and answers with its offset. A user has rights on one topic for each
@@ -6,19 +6,18 @@ client, so a success shows that the broker has found the right principal.
 """
 
 import dataclasses
-import functools
 import os
 import re
 import secrets
 import time
-import urllib.request
 
 from tests.clients.security import kdc, secured
 from tests.clients.security.secured import LISTENERS, MECHANISMS, SESSION_MS, jaas
 from tests.clients.suite.clients import CACHE, HERE
 from tests.clients.suite.peer import Peer
-from tests.clients.suite.report import eventually, expect, side_by_side
-from tests.clients.suite.tools import JVM, TOPICS
+from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.tools import TOPICS
+from tests.cluster import nodes
 
 ACLS = "org.apache.kafka.tools.AclCommand"
 USERS = ("certified", "plain", "salted", "bearer", "ticketed")
@@ -28,19 +27,13 @@ LACKS = {
     "kafkajs": {"GSSAPI"},
 }
 CLIENTS = (*LACKS, "java", "franz-go", "sarama", "kafka-python", "aiokafka")
-# aiokafka does not re-authenticate.
-RENEWING = ("java", "librdkafka", "franz-go", "sarama", "kafka-python", "kafkajs")
-DELEGATING = ("java", "franz-go")
-KEYTAB_READERS = ("franz-go", "sarama")
-# The Java client refuses these tokens itself, and retries an unmapped user for a minute.
-NOT_WITH_JAVA = ("expired-token", "unsigned-token", "unmapped-user")
 # Several TLS records.
 VALUE_BYTES = 100_000
 DENIED = re.compile(r"(?i)authoriz")
 REFUSED = re.compile(r"Authentication failed|invalid_token|unexpected data in oauth response")
 # With these mechanisms a client reports only a failed connection, not the cause.
 HIDES_REFUSAL = {"kafka-python": MECHANISMS, "aiokafka": MECHANISMS, "kafkajs": ("OAUTHBEARER",)}
-METRIC = r"^\w+_{}_total\S* (\d+)"
+DELEGATED = "delegation-token"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -90,102 +83,79 @@ def with_password(realm, user, mechanism="PLAIN"):
     return Login(user, mechanism=mechanism, user=user, password=realm.passwords[user])
 
 
-def cases(realm):
-    """For each mechanism the login that succeeds, and those that fail, by name."""
-    pki, provider, keytab = realm.pki, realm.provider, realm.kdc.keytab
-    certified = Login("certified", "TLS", keystore=pki.client)
-    keystores = {"foreign": pki.foreign, "expired": pki.expired, "no": ""}
-    wrong = {f"{name}-certificate": certified.but(keystore=it) for name, it in keystores.items()}
-    found = {"TLS": (certified, wrong)}
-    for mechanism in MECHANISMS[:3]:
-        right = with_password(realm, "plain" if mechanism == "PLAIN" else "salted", mechanism)
-        wrong = {"wrong-password": right.but(password=secrets.token_hex(12))}
-        found[mechanism] = right, wrong | {"unknown-user": right.but(user="nobody")}
-    bearer = Login("bearer", mechanism="OAUTHBEARER", token=provider.token())
-    tokens = {
-        "foreign-token": provider.token(key="foreign-signing"),
-        "expired-token": provider.token(exp=int(time.time()) - 3600),
-        "unsigned-token": provider.token(key=None),
-        "other-audience": provider.token(aud="others"),
-        "other-issuer": provider.token(iss="https://other.test"),
-    }
-    found["OAUTHBEARER"] = bearer, {name: bearer.but(token=it) for name, it in tokens.items()}
-    ticketed = Login("ticketed", mechanism="GSSAPI", user="ticketed", keytab=keytab("ticketed"))
-    found["GSSAPI"] = ticketed, {
-        "other-service": ticketed.but(service="other"),
-        "unmapped-user": ticketed.but(user="ticketed/admin", keytab=keytab("unmapped")),
-    }
-    return found
+def another_password(_realm):
+    return {"password": secrets.token_hex(12)}
 
 
-def adapters(realm, token_file):
-    environment = os.environ | {"NODE_PATH": str(CACHE / "js/node_modules")}
-    java = [*JVM, *realm.java_options(f"file:{token_file}"), "-cp", f"{CACHE}/java:{CACHE}/jars/*"]
-    commands = {
-        "java": [*java, "Logins"],
+def token_with(**changes):
+    return lambda realm: {"token": realm.provider.token(**changes)}
+
+
+# For each mechanism the logins that fail, by name: their changes to the one that succeeds.
+FAULTS = {
+    "TLS": {
+        "foreign-certificate": lambda realm: {"keystore": realm.pki.foreign},
+        "expired-certificate": lambda realm: {"keystore": realm.pki.expired},
+        "no-certificate": lambda _: {"keystore": ""},
+    },
+    **{mechanism: {"wrong-password": another_password, "unknown-user": lambda _: {"user": "nobody"}}
+       for mechanism in MECHANISMS[:3]},
+    "OAUTHBEARER": {
+        "foreign-token": token_with(key="foreign-signing"),
+        "expired-token": token_with(exp=int(time.time()) - 3600),
+        "unsigned-token": token_with(key=None),
+        "other-audience": token_with(aud="others"),
+        "other-issuer": token_with(iss="https://other.test"),
+    },
+    "GSSAPI": {
+        "other-service": lambda _: {"service": "other"},
+        "unmapped-user": lambda realm: {
+            "user": "ticketed/admin", "keytab": realm.kdc.keytab("unmapped")},
+    },
+    DELEGATED: {"wrong-hmac": another_password},
+}
+
+
+def adapter(name, realm, token_file):
+    environment = os.environ | {
+        "PYTHONPATH": str(HERE.parents[1]), "NODE_PATH": str(CACHE / "js/node_modules")}
+    command = {
+        "java": [*nodes.java("512m", "warn"), *realm.java_options(f"file:{token_file}"), "Logins"],
         "kafkajs": ["node", HERE / "js/login.js"],
-        **{name: [CACHE / "go-clients", "login", name] for name in ("franz-go", "sarama")},
-    }
-    python = [CACHE / "venv/bin/python", HERE / "python/login.py"]
-    return [
-        Peer(name, commands.get(name, [*python, name]), CACHE / f"{name}.log", environment)
-        for name in CLIENTS
-    ]
+        **dict.fromkeys(("franz-go", "sarama"), [CACHE / "go-clients", "login", name]),
+    }.get(name, [CACHE / "venv/bin/python", HERE / "python/login.py", name])
+    return Peer(name, command, realm.pki.directory / f"{name}.log", environment)
 
 
 class Logins:
-    """The tests against one broker. `admin` runs a tool as its super user."""
+    """The logins to one broker. Their secrets become those of the realm."""
 
-    def __init__(self, realm, node, admin, delegated):
-        self.realm, self.node, self.admin, self.delegated = realm, node, admin, delegated
+    def __init__(self, realm, node, delegated):
+        self.realm, self.node = realm, node
         self.token_file = realm.pki.directory / "token"
-        self.cases = cases(realm)
+        self.right = {
+            "TLS": Login("certified", "TLS", keystore=realm.pki.client),
+            "PLAIN": with_password(realm, "plain"),
+            **{name: with_password(realm, "salted", name) for name in MECHANISMS[1:3]},
+            "OAUTHBEARER": Login("bearer", mechanism="OAUTHBEARER", token=realm.provider.token()),
+            "GSSAPI": Login("ticketed", mechanism="GSSAPI", user="ticketed",
+                            keytab=realm.kdc.keytab("ticketed")),
+            DELEGATED: delegated,
+        }
+        self.wrong = {(mechanism, fault): self.right[mechanism].but(**changes(realm))
+                      for mechanism, faults in FAULTS.items() for fault, changes in faults.items()}
         self.last_offsets = {}  # by client and principal
+        for login in (*self.right.values(), *self.wrong.values()):
+            realm.secrets |= {login.token.rpartition(".")[2], login.password} - {""}
 
-    def secrets(self):
-        logins = [it for right, wrong in self.cases.values() for it in (right, *wrong.values())]
-        logins.append(self.delegated)
-        signatures = [login.token.rpartition(".")[2] for login in logins]
-        return {*signatures, *(login.password for login in logins)} - {""}
-
-    def run_all(self, report):
+    def prepare(self, admin):
+        """`admin` runs a tool as the super user."""
         for user in USERS:
             rights = ["--operation", "All", "--topic", user]
             prefixed = ["--group", user, "--resource-pattern-type", "prefixed"]
-            self.admin(ACLS, "--add", "--allow-principal", f"User:{user}", *rights, *prefixed)
+            admin(ACLS, "--add", "--allow-principal", f"User:{user}", *rights, *prefixed)
         for topic in (f"{user}-{client}" for user in USERS for client in CLIENTS):
-            self.admin(TOPICS, "--create", "--topic", topic)
-        clients = adapters(self.realm, self.token_file)
-        try:
-            side_by_side([functools.partial(self.run_client, report, it) for it in clients], 4)
-            for client in clients:
-                if client.name in RENEWING:
-                    self.test(report, client, "re-authenticates", self.renews)
-        finally:
-            for client in clients:
-                client.stop()
-
-    def test(self, report, client, name, check, *arguments):
-        report.test(f"security/{client.name}/{name}", lambda: check(client, *arguments))
-
-    def run_client(self, report, client):
-        test = functools.partial(self.test, report, client)
-        for mechanism, (right, wrong) in self.cases.items():
-            if mechanism in LACKS.get(client.name, ()):
-                continue
-            test(f"{mechanism}/accepted", self.login, right)
-            if right.mechanism:
-                test(f"{mechanism}/without-tls", self.login, right.but(listener="CLEAR"))
-            for name, login in wrong.items():
-                if client.name == "java" and name in NOT_WITH_JAVA:
-                    continue
-                if name != "unmapped-user" or client.name in KEYTAB_READERS:
-                    test(f"{mechanism}/{name}", self.refused, right, login)
-        test("denied", self.denied)
-        if client.name in DELEGATING:
-            test("delegation-token/accepted", self.login, self.delegated)
-            forged = self.delegated.but(password=secrets.token_hex(12))
-            test("delegation-token/wrong-hmac", self.refused, self.delegated, forged)
+            admin(TOPICS, "--create", "--topic", topic)
 
     def login(self, client, login, is_refused=False):
         """The offset of the record that was read back."""
@@ -224,13 +194,13 @@ class Logins:
         expect(self.login(client, right), before + 1, "the offset of the next record")
 
     def denied(self, client):
-        stranger = self.cases["PLAIN"][0].but(principal="salted")
+        stranger = self.right["PLAIN"].but(principal="salted")
         why = self.refusal(client, stranger, is_refused=False)
         assert DENIED.search(why), f"not an authorization error: {why}"
 
     def renews(self, client):
         """A producer outlives its session on one connection."""
-        login = self.cases["SCRAM-SHA-256"][0].but(listener="RENEWED", records=22)
+        login = self.right["SCRAM-SHA-256"].but(listener="RENEWED", records=22)
         before = self.count("successful_reauthentication")
         self.login(client, login.but(pause_ms=SESSION_MS // 20))
         if before is not None:
@@ -239,8 +209,7 @@ class Logins:
 
     def count(self, metric):
         """None of Apache Kafka, which has its metrics in JMX."""
-        if self.node.broker.name != "Corelog":
+        if self.node.broker.kind != "corelog":
             return None
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        page = opener.open(f"http://127.0.0.1:{self.node.ports['HTTP']}/metrics").read().decode()
-        return sum(map(int, re.findall(METRIC.format(metric), page, re.MULTILINE)))
+        samples = nodes.scrape(self.node.broker).items()
+        return sum(value for name, value in samples if f"_{metric}_total" in name)

@@ -5,9 +5,8 @@ import pathlib
 import secrets
 
 from tests.clients.security import identity, kdc
-from tests.clients.suite.broker import SMALL, Broker
-from tests.clients.suite.clients import CACHE
-from tests.clients.suite.tools import JVM, Tools, checked
+from tests.cluster import single
+from tests.cluster.nodes import USUAL_KAFKA
 from tests.cluster.ports import free_port
 
 CLUSTER_ID = "c2VjdXJpdHktdGVzdHMtMQ"
@@ -41,6 +40,10 @@ class Realm:
         self.pki, self.kdc, self.provider = pki, center, provider
         self.passwords = {user: secrets.token_hex(12) for user in ("admin", "plain", "salted")}
         self.token_key = secrets.token_hex(12)
+        key = pathlib.Path(pki.server).read_text().splitlines()[5]
+        # No broker or command may show these. Tests add what they make up.
+        self.secrets = {pki.password, self.token_key, key, *self.passwords.values()}
+        self.secrets |= provider.secrets()
 
     def java_options(self, *urls):
         allowed = ",".join([self.provider.url, *urls])
@@ -108,7 +111,7 @@ class Realm:
 
 
 def free_ports() -> dict[str, int]:
-    return {listener: free_port() for listener in (*LISTENERS, "CONTROLLER", "HTTP")}
+    return {listener: free_port() for listener in (*LISTENERS, "CONTROLLER")}
 
 
 class Secured:
@@ -117,39 +120,28 @@ class Secured:
     def __init__(
         self,
         realm: Realm,
-        directory: pathlib.Path,
-        corelog: str | None = None,
-        name: str = "",
+        name: str,
+        corelog: pathlib.Path | None,
         ports: dict[str, int] | None = None,
         changes: dict[str, str] | None = None,
     ) -> None:
-        name = name or ("corelog" if corelog else "kafka")
-        self.ports = ports or free_ports()
-        self.log, data = CACHE / f"security-{name}.log", directory / name
-        self.log.write_text("")
-        settings = realm.settings(self.ports, data) | (changes or {})
-        if corelog and not changes:  # A formatted voter would not be a single node.
-            del settings["controller.quorum.voters"]
-        config = write_properties(directory / f"{name}.properties", settings)
+        directory, self.ports = realm.pki.directory / name, ports or free_ports()
         password = realm.passwords["salted"]
         users = [("--add-scram", f"{m}=[name=salted,password={password}]") for m in MECHANISMS[1:3]]
-        formatting = ["format", "--config", config, "--cluster-id", CLUSTER_ID]
-        formatting += itertools.chain(*users)
+        options = list(itertools.chain(*users))
         if corelog:
-            checked([corelog, *formatting])
-            extra = (*SMALL, "log.level=trace", f"http.listener=127.0.0.1:{self.ports['HTTP']}")
-            command = [corelog, "start", "--config", config, *(f"--set={one}" for one in extra)]
+            self.broker = single.corelog(corelog, directory, {"log.level": "trace"})
+            options.insert(0, CLUSTER_ID)
         else:
-            java = [*JVM, *realm.java_options(), "-cp", f"{CACHE}/jars/*"]
-            checked([*java, "kafka.tools.StorageTool", *formatting])
-            command = [*java, "kafka.Kafka", config]
-        title = "Corelog" if corelog else "Apache Kafka"
-        self.broker = Broker(title, command, self.ports["CLEAR"], data, self.log)
-        self.tools = Tools(self.bootstrap("CLEAR"), CACHE, None)
+            self.broker = single.apache(directory, kafka=USUAL_KAFKA)
+            self.broker.jvm += realm.java_options()
+        self.broker.port = self.ports["CLEAR"]
+        self.broker.settings |= realm.settings(self.ports, self.broker.data) | (changes or {})
+        if corelog:
+            self.broker.settings["http.listener"] = self.broker.http_address
+            if not changes:  # A formatted voter would not be a single node.
+                del self.broker.settings["controller.quorum.voters"]
+        self.broker.format(*options)
 
     def bootstrap(self, listener):
         return f"localhost:{self.ports[listener]}"
-
-    def stop(self):
-        self.tools.host.stop()
-        self.broker.stop()

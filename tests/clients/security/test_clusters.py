@@ -4,14 +4,18 @@ Both are voters and hold a replica, so no record is acknowledged unless the logi
 the controllers, from a broker to the controller, and from the follower to the leader.
 """
 
-import functools
+import contextlib
+
+import pytest
 
 from tests.clients.security import identity
 from tests.clients.security.commands import Commands, add_user
 from tests.clients.security.leaks import check_log, scram_secrets
 from tests.clients.security.logins import with_password
 from tests.clients.security.secured import LISTENERS, OAUTH, Realm, Secured, free_ports, jaas
-from tests.clients.suite.report import Report, side_by_side
+from tests.cluster.nodes import kill_together
+
+pytestmark = pytest.mark.xdist_group("security")
 
 # The listeners between nodes. Each has only the mechanism under test.
 INTERNAL = {"inter.broker": "renewed", "controller": "controller"}
@@ -50,38 +54,28 @@ def format_nodes(corelog: str, realm: Realm, mechanism: str) -> list[Secured]:
             "advertised.listeners": ",".join(advertised),
         }
         name = f"{mechanism.lower()}-{node}"
-        nodes.append(Secured(realm, realm.pki.directory, corelog, name, own, changes))
+        nodes.append(Secured(realm, name, corelog, own, changes))
     return nodes
 
 
-def replicates(corelog: str, realm: Realm, mechanism: str, secrets: set[str | bytes]) -> None:
+@pytest.mark.parametrize("mechanism", PRINCIPALS)
+def test_replicates(corelog: str, realm: Realm, mechanism: str) -> None:
     nodes = format_nodes(corelog, realm, mechanism)
-    try:
-        side_by_side([node.broker.start for node in nodes])
+    with contextlib.ExitStack() as running:
+        for node in nodes:
+            running.callback(node.broker.close)
+            node.broker.launch()
+        for node in nodes:
+            node.broker.await_ready()
         admins = [Commands(corelog, realm, it, with_password(realm, "admin")) for it in nodes]
         admins[0].create("both", "--replication-factor", "2", "--config", "min.insync.replicas=2")
         for admin in admins:
             admin.await_topic("both")
         admins[0].round_trip("both")
         # Credentials pass through the quorum's log, from the format and from a forwarded request.
-        secrets = secrets | add_user(corelog, realm, nodes[0])
+        secrets = realm.secrets | add_user(corelog, realm, nodes[0])
         secrets |= scram_secrets(nodes[0], "salted", realm.passwords["salted"])
-    except SystemExit as failure:
-        raise RuntimeError(failure.code) from None
-    finally:
-        # A controlled shutdown would wait for the other voter.
-        started = [node.broker.process for node in nodes if node.broker.process]
-        for process in started:
-            process.kill()
-        for process in started:
-            process.wait()
+        # Neither logs the other's death.
+        kill_together([node.broker for node in nodes])
     for node in nodes:
-        check_log(secrets | realm.provider.secrets(), node.log)
-
-
-def run_all(report: Report, corelog: str, realm: Realm, secrets: set[str | bytes]) -> None:
-    def test(mechanism: str) -> None:
-        body = functools.partial(replicates, corelog, realm, mechanism, secrets)
-        report.test(f"security/cluster/{mechanism}", body)
-
-    side_by_side([functools.partial(test, mechanism) for mechanism in PRINCIPALS])
+        check_log(secrets, node.broker.log)

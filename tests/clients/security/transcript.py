@@ -1,4 +1,4 @@
-"""kafka-acls, kafka-configs and kafka-delegation-tokens must print the same for both brokers."""
+"""Steps of Kafka's tools for security, and what is compared of their output."""
 
 import re
 import shlex
@@ -84,8 +84,8 @@ VARIABLE = (
 class Console:
     """Runs Kafka's tools against one node, as any user with a password."""
 
-    def __init__(self, realm, node):
-        self.realm, self.node, self.hmac = realm, node, ""
+    def __init__(self, realm, node, tools):
+        self.realm, self.node, self.tools, self.hmac = realm, node, tools, ""
 
     def config(self, user):
         mechanism = "SCRAM-SHA-512" if user == "salted" else "PLAIN"
@@ -93,8 +93,12 @@ class Console:
         path = self.realm.pki.directory / f"{user}-{self.node.ports['CLEAR']}.properties"
         return write_properties(path, login.java(self.realm))
 
+    def flags(self, user):
+        address = self.node.bootstrap("CLEAR")
+        return ["--bootstrap-server", address, "--command-config", self.config(user)]
+
     def run(self, user, tool, *arguments):
-        return self.node.tools.run(tool, "--command-config", self.config(user), *arguments)
+        return self.tools.run_offline(tool, *self.flags(user), *arguments)
 
     def admin(self, tool, *arguments):
         return self.run("admin", tool, *arguments)
@@ -107,10 +111,8 @@ class Console:
     def step(self, line):
         """The exit status and the sorted lines, since the tools print sets."""
         user, tool, *arguments = shlex.split(line.replace("HMAC", self.hmac))
-        common = ["--bootstrap-server", self.node.tools.bootstrap]
-        common += ["--command-config", self.config(user)]
-        status, output, _ = self.node.tools.host.call(
-            "run", main=TOOLS[tool], arguments=[*common, *arguments], input=""
+        status, output, _ = self.tools.host.call(
+            "run", main=TOOLS[tool], arguments=[*self.flags(user), *arguments], input=""
         )
         if created := TOKEN.search(output):
             self.hmac = created[2]
@@ -127,9 +129,3 @@ def compare(corelog, kafka, line):
     only = [[it for it in a[1] if it not in b[1]] for a, b in ((found, wanted), (wanted, found))]
     assert found[1] == wanted[1], f"{line}: only Corelog: {only[0]}; only Kafka: {only[1]}"
     expect(found[0], wanted[0], f"the exit status of {line}")
-
-
-def run_all(report, corelog, kafka):
-    for number, line in enumerate(STEPS):
-        name = f"security/tools/{number:02}-{line.split()[1]}{line.split()[2][1:]}"
-        report.test(name, lambda line=line: compare(corelog, kafka, line))
