@@ -1,18 +1,13 @@
-"""Commands, records and results, for the tests of each way to install."""
+"""Commands and records for the tests of each way to install."""
 
 import contextlib
 import select
 import subprocess
 import time
-import traceback
 
 DEADLINE = 120
 # Enough for a fetch after a restart to be spliced from its segment.
 RECORDS = "".join(f"record {number:0100}\n" for number in range(5000))
-
-
-class Skipped(Exception):
-    pass
 
 
 def run(*command, input="", check=True):
@@ -29,11 +24,11 @@ def run(*command, input="", check=True):
     return done.stdout
 
 
-def wait_until(condition):
+def wait_until(condition, pause_s=0.1):
     deadline = time.monotonic() + DEADLINE
     while not condition():
         assert time.monotonic() < deadline, "timed out"
-        time.sleep(0.1)
+        time.sleep(pause_s)
 
 
 def produce(topic, corelog="corelog", address="127.0.0.1:9092"):
@@ -62,22 +57,3 @@ def broker(command, **options):
             raise AssertionError(f"the broker's exit code: {process.poll()}") from error
         finally:
             process.kill()
-
-
-def run_tests(tests):
-    """Runs the functions in order, and returns the exit code."""
-    passed = failed = skipped = 0
-    for test in tests:
-        name = "package/" + test.__name__.replace("_", "-")
-        try:
-            test()
-            print(f"ok {name}", flush=True)
-            passed += 1
-        except Skipped as reason:
-            print(f"skipped {name}: {reason}", flush=True)
-            skipped += 1
-        except Exception:
-            print(f"FAILED {name}:\n{traceback.format_exc()}", flush=True)
-            failed += 1
-    print(f"{passed} passed, {failed} failed, {skipped} skipped")
-    return 1 if failed else 0

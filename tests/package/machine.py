@@ -1,17 +1,17 @@
-"""Boots Debian's systemd in a container, runs packages.py there, and boots again: DIST.
+"""Debian's systemd in a container, with the packages in /dist."""
 
-DIST has both packages, and may have the .deb of an earlier release in `earlier`.
-"""
-
+import contextlib
+import hashlib
 import os
-import subprocess
-import sys
+from pathlib import Path
+from unittest import mock
 
 from tests.package import podman
-from tests.package.common import RECORDS, run_tests, wait_until
-from tests.package.podman import CHECKOUT
-from tests.package.stack import container
+from tests.package.common import run, wait_until
+from tests.package.stack import Container, container
 
+NAME = "machine"
+PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin"
 # The masked units would change the machine's kernel.
 MACHINE = f"""FROM {podman.BASE}
 RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install --yes \\
@@ -28,31 +28,72 @@ OPTIONS = [
     # Only the unit's filter applies, as on a host.
     "--security-opt=seccomp=unconfined",
     "--security-opt=apparmor=unconfined",
-    f"--volume={sys.argv[1]}:/dist:ro",
-    *(f"--volume={CHECKOUT / path}:/checks/{path}:ro"
-      for path in ("tests/package", "packaging", "tuning")),
 ]
 
 
-def boot():
-    wait_until(lambda: machine.execute("systemctl", "is-active", "multi-user.target")[0] == 0)
+def load_image():
+    """The image is built once, and kept."""
+    archive = podman.CACHE / f"machine-{hashlib.sha1(MACHINE.encode()).hexdigest()[:8]}.tar"
+    if archive.exists():
+        podman.run("load", "--input", archive)
+        return
+    podman.build_text(NAME, MACHINE)
+    part = archive.with_suffix(f".{os.getpid()}")
+    podman.run("save", "--output", part, NAME)
+    part.rename(archive)
 
 
-def enabled_service_starts_at_boot():
-    machine.stop()
-    podman.run("start", machine.name)
-    boot()
-    assert machine.execute("cat", "/proc/1/comm") == (0, "systemd\n")
-    assert machine.execute("systemctl", "is-active", "corelog") == (0, "active\n")
-    assert machine.eventually("corelog consume tarball").startswith(RECORDS)
+@contextlib.contextmanager
+def booted(dist):
+    load_image()
+    # The brokers run a shard on every core. Many would exceed a user's default limits.
+    cores = os.sched_getaffinity(0)
+    os.sched_setaffinity(0, sorted(cores)[:2])
+    try:
+        with container(*OPTIONS, f"--name={NAME}", f"--volume={dist}:/dist:ro", image=NAME) as node:
+            await_boot(node)
+            yield node
+    finally:
+        os.sched_setaffinity(0, cores)
 
 
-podman.enter()
-# The brokers run a shard on every core. Many would exceed a user's default limits.
-os.sched_setaffinity(0, sorted(os.sched_getaffinity(0))[:2])
-podman.build_text("machine", MACHINE)
-with container(*OPTIONS, image="machine") as machine:
-    boot()
-    script = "/checks/tests/package/packages.py"
-    failed = subprocess.call(["podman", "exec", machine.name, "python3", "-B", script])
-    sys.exit(run_tests([enabled_service_starts_at_boot]) or failed)
+def await_boot(node):
+    wait_until(lambda: node.execute("systemctl", "is-active", "multi-user.target")[0] == 0, 0.5)
+
+
+@contextlib.contextmanager
+def inside():
+    """Gives this thread the files and the network of the machine, and runs its commands there.
+
+    It can then neither import a module nor start a thread. A failure shows the brokers' log.
+    """
+    pid = Container(NAME).inspect()["State"]["Pid"]
+    namespaces = f"/proc/{os.environ['PODMAN_INIT']}/root/proc/{pid}/ns"
+    with contextlib.ExitStack() as stack:
+        files = [stack.enter_context(open(f"{namespaces}/{it}")) for it in ("mnt", "net", "pid")]
+        stack.enter_context(podman.returning("mnt", "net", "pid"))
+        stack.enter_context(mock.patch.dict(os.environ, {"PATH": PATH}, clear=True))
+        podman.enter(files)
+        assert Path("/proc/1/comm").read_text() == "systemd\n" and Path("/dist").is_dir()
+        try:
+            yield
+        except Exception as error:
+            error.add_note(f"The log of the brokers:\n{journal()[-20_000:]}")
+            raise
+
+
+def dpkg(*arguments):
+    return run("dpkg", "--no-triggers", "--force-unsafe-io", *arguments)
+
+
+def install_deb():
+    return dpkg("--install", *Path("/dist").glob("*.deb"))
+
+
+def journal():
+    run("journalctl", "--sync")
+    return run("journalctl", "--unit", "corelog", "--output", "cat")
+
+
+def show(name):
+    return run("systemctl", "show", "--value", "--property", name, "corelog").strip()

@@ -1,7 +1,6 @@
 """Docker Compose against podman's socket, and the clients of what it starts."""
 
 import contextlib
-import functools
 import http.client
 import itertools
 import json
@@ -12,23 +11,24 @@ import threading
 import time
 from pathlib import Path
 
+from tests.clients.python.protocol import Unsupported
 from tests.package import podman
-from tests.package.common import DEADLINE, Skipped, consume, produce, wait_until
+from tests.package.common import DEADLINE, consume, produce, wait_until
 
 SOCKET = Path("/run/podman.sock")
 PUBLISHED = "--publish=127.0.0.1:9092:9092", "--env=CORELOG_ADVERTISED_LISTENERS=127.0.0.1:9092"
 
 
-@functools.cache
 def compose_program():
     """Starts podman's API for it. Debian 12's docker-compose is too old for the files."""
     folders = [podman.CACHE / "compose/bin", "/usr/libexec/docker/cli-plugins"]
     program = shutil.which("docker-compose", path=os.pathsep.join(map(str, folders)))
     if not program:
-        raise Skipped("install Docker's compose plugin, or micromamba")
-    service = ["podman", "system", "service", "--time=0", f"unix://{SOCKET}"]
-    subprocess.Popen(service, stderr=subprocess.DEVNULL)
-    wait_until(SOCKET.exists)
+        raise Unsupported("install Docker's compose plugin, or micromamba")
+    if not SOCKET.exists():
+        service = podman.command_of("system", "service", "--time=0", f"unix://{SOCKET}")
+        subprocess.Popen(service, stderr=subprocess.DEVNULL)
+        wait_until(SOCKET.exists)
     return program
 
 
@@ -40,13 +40,13 @@ class Container:
         return json.loads(podman.run("container", "inspect", self.name))[0]
 
     def log(self):
-        command = ["podman", "logs", self.name]
+        command = podman.command_of("logs", self.name)
         return subprocess.check_output(command, stderr=subprocess.STDOUT, text=True)
 
     def execute(self, *command, input=""):
         """Returns the exit code and the output."""
-        done = subprocess.run(["podman", "exec", "--interactive", self.name, *command], input=input,
-                              capture_output=True, text=True, timeout=DEADLINE)
+        done = subprocess.run(podman.command_of("exec", "--interactive", self.name, *command),
+                              input=input, capture_output=True, text=True, timeout=DEADLINE)
         return done.returncode, done.stdout + done.stderr
 
     def eventually(self, command, input=""):
@@ -58,7 +58,10 @@ class Container:
 
     def ready(self):
         """Waits for the ready line, and returns its cluster id. None if the process ends."""
-        wait_until(lambda: "corelog ready" in self.log() or not self.inspect()["State"]["Running"])
+        # Reading the file is far cheaper than a start of podman.
+        log = Path(self.inspect()["HostConfig"]["LogConfig"]["Path"])
+        wait_until(lambda: b"corelog ready" in log.read_bytes()
+                   or not self.inspect()["State"]["Running"], pause_s=0.5)
         lines = (line for line in self.log().splitlines() if line.startswith("corelog ready on"))
         return next((line.split()[-1] for line in lines), None)
 
@@ -74,7 +77,8 @@ def container(*options, image="corelog"):
         podman.run("start", node.name)
         yield node
     except Exception as error:
-        raise AssertionError(node.log()[-20_000:]) from error
+        error.add_note(node.log()[-20_000:])
+        raise
     finally:
         podman.run("rm", "--force", "--time=0", "--volumes", node.name)
 

@@ -1,23 +1,26 @@
-"""Builds the image from a package, and runs it alone and with Compose: TARBALL BINARIES.
+"""Builds the image from a package, and runs it alone and with Compose.
 
 tests/package/compose has files that were written for other images of Kafka.
 """
 
 import contextlib
 import json
-import os
-import signal
 import socket
-import sys
 from pathlib import Path
 
+import pytest
+
 from tests.package import podman
-from tests.package.common import DEADLINE, consume, produce, run_tests, wait_until
+from tests.package.common import DEADLINE, consume, produce, wait_until
 from tests.package.podman import CHECKOUT
 from tests.package.stack import PUBLISHED, Ledger, Stack, check_image, check_services, container
 
-TARBALL, BINARIES = map(Path, sys.argv[1:])
-CORELOG = BINARIES / "corelog"
+pytestmark = [pytest.mark.xdist_group("package"), pytest.mark.usefixtures("image")]
+
+
+@pytest.fixture(scope="module")
+def image(dist, containers):
+    podman.build("corelog", *dist.glob("*.tar.gz"))
 
 
 @contextlib.contextmanager
@@ -49,34 +52,35 @@ def serves(nodes, address):
     write(nodes[-1], address, "first")
 
 
-def image_has_its_user_libraries_and_notices():
-    check_image("corelog", CORELOG)
+def test_image_has_its_user_libraries_and_notices(binary):
+    check_image("corelog", binary)
 
 
-def default_profile_gives_epoll_and_ours_io_uring():
-    for options, has_rings in [
-        (["--ulimit=memlock=65536", *podman.ULIMITS], False),
-        ([f"--security-opt=seccomp={CHECKOUT}/packaging/seccomp.json"], True),
-    ]:
-        with container("--read-only", "--cpus=1", *PUBLISHED, *options) as node:
-            cluster_of(node)
-            produce("host", CORELOG)
-            files = node.eventually("ls -l /proc/1/fd")
-            assert ("[io_uring]" in files) == has_rings, files
-            assert ("the I/O backend is epoll" in node.log()) != has_rings
-            assert "Seccomp:\t2" in node.eventually("cat /proc/1/status")
-            node.stop()
+@pytest.mark.parametrize(("options", "has_rings"), [
+    (["--ulimit=memlock=65536", *podman.ULIMITS], False),
+    ([f"--security-opt=seccomp={CHECKOUT}/packaging/seccomp.json"], True),
+], ids=["default", "ours"])
+def test_default_profile_gives_epoll_and_ours_io_uring(binary, options, has_rings):
+    with container("--read-only", "--cpus=1", *PUBLISHED, *options) as node:
+        cluster_of(node)
+        produce("host", binary)
+        files = node.eventually("ls -l /proc/1/fd")
+        assert ("[io_uring]" in files) == has_rings, files
+        assert ("the I/O backend is epoll" in node.log()) != has_rings
+        assert "Seccomp:\t2" in node.eventually("cat /proc/1/status")
+        node.stop()
 
 
 def crash(node):
     """Kills the broker, and waits until the engine has restarted it."""
     before = node.inspect()["State"]["Pid"]
-    os.kill(before, signal.SIGKILL)
-    wait_until(lambda: node.inspect()["State"]["Pid"] not in (0, before))
+    podman.call(*podman.beside_podman("sh", "-c", f"kill -KILL {before}"))
+    wait_until(lambda: node.inspect()["State"]["Pid"] not in (0, before), pause_s=0.5)
     node.eventually("corelog status --since-start")
 
 
-def check_compose_file(name):
+@pytest.mark.parametrize("name", ["one-node", "three-nodes"])
+def test_compose_file_serves_every_port_and_keeps_its_records_through_a_kill(binary, name):
     with Stack(CHECKOUT / f"packaging/compose/{name}.yml") as stack:
         stack.up()
         nodes, names = stack.nodes(), stack.services()
@@ -89,8 +93,8 @@ def check_compose_file(name):
             check_services(8080 + 10 * index, f"avro-{index}")
         serves(nodes, f"{names[0]}:19092")
         nodes[-1].eventually(f"corelog schema list --registry http://{names[0]}:8081")
-        produce("host", CORELOG)
-        with Ledger(CORELOG, ports) as ledger:
+        produce("host", binary)
+        with Ledger(binary, ports) as ledger:
             ledger.advances()
             crash(nodes[0])
             ledger.advances()
@@ -102,25 +106,17 @@ def check_compose_file(name):
         assert cluster_of(*stack.nodes()) == cluster
         write(nodes[0], f"{names[-1]}:19092", "second")
         for port in ports:
-            consume("host", CORELOG, f"127.0.0.1:{port}")
+            consume("host", binary, f"127.0.0.1:{port}")
 
 
-def one_node_serves_every_port_and_keeps_its_records_through_a_kill():
-    check_compose_file("one-node")
+@pytest.mark.parametrize("name", ["bitnami", "one-voter"])
+def test_bitnami_and_a_sole_voter_each_make_one_cluster(name):
+    with foreign(name) as nodes:
+        assert cluster_of(*nodes) == "q1Sh7CtQTn2xWzVbLk0aPg"
+        serves(nodes, "n1:9092")
 
 
-def three_nodes_serve_every_port_and_keep_their_records_through_a_kill():
-    check_compose_file("three-nodes")
-
-
-def bitnami_and_a_sole_voter_each_make_one_cluster():
-    for name in "bitnami", "one-voter":
-        with foreign(name) as nodes:
-            assert cluster_of(*nodes) == "q1Sh7CtQTn2xWzVbLk0aPg"
-            serves(nodes, "n1:9092")
-
-
-def bitnami_with_sasl_serves_nobody_without_a_login():
+def test_bitnami_with_sasl_serves_nobody_without_a_login():
     with foreign("bitnami-sasl") as [node]:
         cluster_of(node)
         command = "corelog topic list --bootstrap n1:9092"
@@ -129,14 +125,14 @@ def bitnami_with_sasl_serves_nobody_without_a_login():
         assert node.execute(*command.split())[0] != 0
 
 
-def replicas_under_zookeeper_are_refused():
+def test_replicas_under_zookeeper_are_refused():
     with foreign("zookeeper") as nodes:
         for node in nodes:
             assert not node.ready() and node.inspect()["State"]["ExitCode"] == 2
             assert "controller.quorum.voters" in node.log().lower().replace("_", ".")
 
 
-def confluents_volume_gets_the_records():
+def test_confluents_volume_gets_the_records():
     with foreign("volume") as [node]:
         cluster_of(node)
         serves([node], "n1:9092")
@@ -144,14 +140,14 @@ def confluents_volume_gets_the_records():
         assert not node.eventually("ls -A /var/lib/corelog")
 
 
-def listeners_that_are_only_advertised_are_opened():
+def test_listeners_that_are_only_advertised_are_opened(binary):
     with foreign("advertised-only") as [node]:
         cluster_of(node)
         serves([node], "n1:29092")
-        produce("host", CORELOG)
+        produce("host", binary)
 
 
-def every_address_has_both_families_and_ipv4_rules_still_match():
+def test_every_address_has_both_families_and_ipv4_rules_still_match():
     environment = {
         "KAFKA_LISTENERS": "PLAINTEXT://0.0.0.0:9092",
         "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://127.0.0.1:9092",
@@ -179,21 +175,3 @@ def every_address_has_both_families_and_ipv4_rules_still_match():
                 assert limited.recv(1) == b""
             assert "::ffff:" not in node.log()
             assert "corelog ready on 0.0.0.0:9092," in node.log()
-
-
-TESTS = [
-    image_has_its_user_libraries_and_notices,
-    default_profile_gives_epoll_and_ours_io_uring,
-    one_node_serves_every_port_and_keeps_its_records_through_a_kill,
-    three_nodes_serve_every_port_and_keep_their_records_through_a_kill,
-    bitnami_and_a_sole_voter_each_make_one_cluster,
-    bitnami_with_sasl_serves_nobody_without_a_login,
-    replicas_under_zookeeper_are_refused,
-    confluents_volume_gets_the_records,
-    listeners_that_are_only_advertised_are_opened,
-    every_address_has_both_families_and_ipv4_rules_still_match,
-]
-
-podman.enter()
-podman.build("corelog", TARBALL)
-sys.exit(run_tests(TESTS))

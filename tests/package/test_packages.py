@@ -1,31 +1,32 @@
-"""Installs, runs, upgrades and removes the packages in the container of systemd.py.
+"""Installs, runs, upgrades and removes the packages in the container of machine.py.
 
-The tests are the steps of one installation's life, and run in order.
+The tests are the steps of one installation's life. Alone, each installs what it needs.
 """
 
 import contextlib
 import hashlib
-import json
 import os
 import pwd
 import re
-import signal
-import subprocess
 import sys
 import zlib
 from pathlib import Path
 
-import seccomp
+import pytest
 
-from tests.package.common import broker, consume, produce, run, run_tests, wait_until
+from tests.package import podman
+from tests.package.common import RECORDS, broker, consume, produce, run, wait_until
 from tests.package.launchers import check_scripts
+from tests.package.machine import await_boot, dpkg, inside, install_deb, journal, show
+from tests.package.podman import CHECKOUT
 
-CHECKOUT = Path(__file__).resolve().parents[2]
+pytestmark = [pytest.mark.xdist_group("package"), pytest.mark.usefixtures("machine")]
+
+CONFINED = Path(__file__).with_name("confined.py").read_text()
 CONTAINER_CONFIG = (CHECKOUT / "packaging/container.toml").read_text()
 PROFILES = [path.name for path in CHECKOUT.glob("tuning/*.toml")]
 CONFIG = Path("/etc/corelog/corelog.toml")
 DATA = Path("/var/lib/corelog")
-EARLIER = list(Path("/dist/earlier").glob("*.deb"))
 UNIT = "lib/systemd/system/corelog.service"
 # Under the prefix of either package.
 FILES = [
@@ -40,21 +41,6 @@ FILES = [
     "share/doc/corelog/docs/install.md",
     *(f"share/corelog/tuning/{name}" for name in PROFILES),
 ]
-# The number on every architecture. An old libseccomp does not know the name.
-CACHESTAT = 451
-
-
-def dpkg(*arguments):
-    return run("dpkg", "--no-triggers", "--force-unsafe-io", *arguments)
-
-
-def install_deb():
-    return dpkg("--install", *Path("/dist").glob("*.deb"))
-
-
-def journal():
-    run("journalctl", "--sync")
-    return run("journalctl", "--unit", "corelog", "--output", "cat")
 
 
 @contextlib.contextmanager
@@ -75,8 +61,10 @@ def systemctl(action):
     run("systemctl", action, "corelog")
 
 
-def show(name):
-    return run("systemctl", "show", "--value", "--property", name, "corelog").strip()
+def start_with_records():
+    systemctl("start")
+    if "deb" not in run("corelog", "topic", "list").split():
+        produce("deb")
 
 
 def data_files():
@@ -101,7 +89,22 @@ def check_files(prefix, symbols):
     assert run("systemd-analyze", "verify", "--man=no", Path(prefix, UNIT)) == ""
 
 
-def deb_installs_its_files_and_starts_nothing():
+@pytest.fixture
+def deb(machine):
+    with inside():
+        if not Path("/usr/bin/corelog").exists():
+            install_deb()
+
+
+@pytest.fixture(scope="module")
+def tarball(machine):
+    with inside():
+        (tarball,) = Path("/dist").glob("*.tar.gz")
+        run("tar", "-xf", tarball, "-C", "/usr/local", "--strip-components=1", "--no-overwrite-dir")
+
+
+@inside()
+def test_deb_installs_its_files_and_starts_nothing():
     assert "systemctl enable --now corelog" in install_deb()
     check_files("/usr", "/usr/lib/debug/usr/bin")
     assert Path("/usr/share/zsh/vendor-completions/_corelog").exists()
@@ -112,11 +115,13 @@ def deb_installs_its_files_and_starts_nothing():
     assert not data_files() and show("ActiveState") == "inactive"
 
 
-def deb_has_the_scripts():
+@inside()
+def test_deb_has_the_scripts(deb):
     check_scripts("/usr")
 
 
-def configs_are_valid_also_with_their_examples():
+@inside()
+def test_configs_are_valid_also_with_their_examples(deb):
     examples = Path("/run/examples.toml")
     text = re.sub(r"(?m)^#(?=[a-z\[])", "", CONFIG.read_text())
     cluster = re.search(r"(?m)^#   (listeners = .*)", text)[1]
@@ -126,7 +131,8 @@ def configs_are_valid_also_with_their_examples():
         assert run("corelog", "config", "check", path).endswith("\nok\n"), path
 
 
-def unit_has_limits_for_128_shards():
+@inside()
+def test_unit_has_limits_for_128_shards(deb):
     """Under tiny limits, the broker names those that it needs."""
     core = str(min(os.sched_getaffinity(0)))
     start = ["corelog", "start", "--cores", core, "--set", "shards.per.core=128"]
@@ -140,20 +146,8 @@ def unit_has_limits_for_128_shards():
     assert (unit["LimitMEMLOCK"], unit["TasksMax"]) == ("infinity", "infinity")
 
 
-def container_config_serves_under_the_seccomp_profile():
-    """An unlisted system call kills the broker here, so that a tolerated failure shows too."""
-    profile = json.loads(Path("/usr/share/corelog/seccomp.json").read_text())
-    strict = seccomp.SyscallFilter(seccomp.KILL_PROCESS)
-    operators = {"SCMP_CMP_EQ": seccomp.EQ, "SCMP_CMP_MASKED_EQ": seccomp.MASKED_EQ}
-    for rule in profile["syscalls"]:
-        is_allowed = {"SCMP_ACT_ALLOW": True, "SCMP_ACT_ERRNO": False}[rule["action"]]
-        action = seccomp.ALLOW if is_allowed else seccomp.ERRNO(rule["errnoRet"])
-        conditions = [
-            seccomp.Arg(one["index"], operators[one["op"]], one["value"], one.get("valueTwo", 0))
-            for one in rule.get("args", [])
-        ]
-        for name in rule["names"]:
-            strict.add_rule(action, CACHESTAT if name == "cachestat" else name, *conditions)
+@inside()
+def test_container_config_serves_under_the_seccomp_profile(deb):
     config = Path("/run/container.toml")
     config.write_text(CONTAINER_CONFIG)
     run("install", "-d", "-o", "9092", "/srv/container")
@@ -163,15 +157,16 @@ def container_config_serves_under_the_seccomp_profile():
         "CORELOG_ADVERTISED_LISTENERS": "127.0.0.1:9092",
     }
     for step in produce, consume:
-        options = {"user": 9092, "group": 9092, "preexec_fn": strict.load, "env": environment}
-        with broker(["/bin/corelog", "start"], stderr=subprocess.DEVNULL, **options):
+        command = ["/usr/bin/python3", "-c", CONFINED, "/bin/corelog", "start"]
+        with broker(command, user=9092, group=9092, env=environment):
             step("container")
             run("corelog", "topic", "create", "deleted")
             run("corelog", "topic", "delete", "deleted")
             run("corelog", "status")
 
 
-def service_serves_as_its_user_on_loopback_only():
+@inside()
+def test_service_serves_as_its_user_on_loopback_only(deb):
     systemctl("start")
     assert show("StatusText") == "serving on 127.0.0.1:9092"
     produce("deb")
@@ -191,8 +186,9 @@ def service_serves_as_its_user_on_loopback_only():
     wait_until(lambda: show("WatchdogTimestampMonotonic") != fed)
 
 
-def upgrade_keeps_the_config_and_restarts_only_a_running_service():
-    systemctl("start")
+@inside()
+def test_upgrade_keeps_the_config_and_restarts_only_a_running_service(deb):
+    start_with_records()
     changed = "num.partitions = 3\n" + CONFIG.read_text()
     CONFIG.write_text(changed)
     before = show("MainPID")
@@ -207,20 +203,23 @@ def upgrade_keeps_the_config_and_restarts_only_a_running_service():
     assert show("ActiveState") == "inactive"
 
 
-def watchdog_restarts_a_frozen_broker():
+@inside()
+def test_watchdog_restarts_a_frozen_broker(deb):
+    start_with_records()
     systemctl("stop")
     with override("WatchdogSec=3\nLimitCORE=0"):
         systemctl("start")
         frozen = int(show("MainPID"))
         assert frozen > 0
-        os.kill(frozen, signal.SIGSTOP)
+        run("sh", "-c", f"kill -STOP {frozen}")
         wait_until(lambda: show("NRestarts") != "0")
     systemctl("restart")
     assert "Failed with result 'watchdog'" in journal()
     consume("deb")
 
 
-def wait_for_a_quorum_outlasts_the_start_timeout():
+@inside()
+def test_wait_for_a_quorum_outlasts_the_start_timeout(deb):
     systemctl("stop")
     run("install", "-d", "-o", "corelog", "/srv/voter")
     settings = [
@@ -238,7 +237,8 @@ def wait_for_a_quorum_outlasts_the_start_timeout():
         assert show("Result") == "success"
 
 
-def invalid_settings_fail_the_start_without_a_restart():
+@inside()
+def test_invalid_settings_fail_the_start_without_a_restart(deb):
     systemctl("stop")
     valid = CONFIG.read_text()
     CONFIG.write_text("no.such.setting = 1\n" + valid)
@@ -248,8 +248,9 @@ def invalid_settings_fail_the_start_without_a_restart():
     systemctl("reset-failed")
 
 
-def remove_and_purge_keep_the_data():
-    systemctl("start")
+@inside()
+def test_remove_and_purge_keep_the_data(deb):
+    start_with_records()
     systemctl("enable")
     running = Path("/proc", show("MainPID"))
     dpkg("--remove", "corelog")
@@ -264,63 +265,42 @@ def remove_and_purge_keep_the_data():
     dpkg("--purge", "corelog")
 
 
-def earlier_release_upgrades_while_it_serves():
-    run("rm", "-r", DATA)
-    dpkg("--install", *EARLIER)
-    run("systemctl", "enable", "--now", "corelog")
-    produce("earlier")
-    before = run("corelog", "--version")
-    assert "downgrading" not in install_deb()
-    running = run(f"/proc/{show('MainPID')}/exe", "--version")
-    assert before != running == run("corelog", "--version"), (before, running)
-    consume("earlier")
-    dpkg("--purge", "corelog")
-
-
-def tarball_installs_its_files():
-    (tarball,) = Path("/dist").glob("*.tar.gz")
-    run("tar", "-xf", tarball, "-C", "/usr/local", "--strip-components=1", "--no-overwrite-dir")
+@inside()
+def test_tarball_installs_its_files(tarball):
     check_files("/usr/local", "/usr/local/bin")
 
 
-def tarball_has_the_scripts():
+@inside()
+def test_tarball_has_the_scripts(tarball):
     check_scripts("/usr/local")
 
 
-def tarball_serves_from_a_directory_outside_var_lib():
-    run("userdel", "corelog")
-    run("systemd-sysusers", "corelog.conf")
-    run("install", "-D", "-m", "644", "/usr/local/share/corelog/corelog.toml", CONFIG)
-    run("install", "-d", "-o", "corelog", "-g", "corelog", "/srv/disk")
-    CONFIG.write_text(CONFIG.read_text().replace(f'"{DATA}"', '"/srv/disk"'))
-    run("systemctl", "daemon-reload")
-    run("systemctl", "enable", "--now", "corelog")
+@pytest.fixture(scope="module")
+def tarball_service(tarball):
+    """Enabled and running, with a directory outside /var/lib, and with records."""
+    with inside():
+        if "\ncorelog:" in Path("/etc/passwd").read_text():
+            run("userdel", "corelog")
+        run("systemd-sysusers", "corelog.conf")
+        run("install", "-D", "-m", "644", "/usr/local/share/corelog/corelog.toml", CONFIG)
+        run("install", "-d", "-o", "corelog", "-g", "corelog", "/srv/disk")
+        CONFIG.write_text(CONFIG.read_text().replace(f'"{DATA}"', '"/srv/disk"'))
+        run("systemctl", "daemon-reload")
+        run("systemctl", "enable", "--now", "corelog")
+        produce("tarball")
+
+
+@inside()
+def test_tarball_serves_from_a_directory_outside_var_lib(tarball_service):
     assert Path("/proc", show("MainPID"), "exe").readlink() == Path("/usr/local/bin/corelog")
-    produce("tarball")
     systemctl("stop")
     assert show("Result") == "success" and Path("/srv/disk/meta.properties").exists()
 
 
-TESTS = [
-    deb_installs_its_files_and_starts_nothing,
-    deb_has_the_scripts,
-    configs_are_valid_also_with_their_examples,
-    unit_has_limits_for_128_shards,
-    container_config_serves_under_the_seccomp_profile,
-    service_serves_as_its_user_on_loopback_only,
-    upgrade_keeps_the_config_and_restarts_only_a_running_service,
-    watchdog_restarts_a_frozen_broker,
-    wait_for_a_quorum_outlasts_the_start_timeout,
-    invalid_settings_fail_the_start_without_a_restart,
-    remove_and_purge_keep_the_data,
-    tarball_installs_its_files,
-    tarball_has_the_scripts,
-    tarball_serves_from_a_directory_outside_var_lib,
-]
-
-if EARLIER:
-    TESTS.insert(TESTS.index(tarball_installs_its_files), earlier_release_upgrades_while_it_serves)
-os.chdir("/")
-if failed := run_tests(TESTS):
-    print(f"The log of the brokers:\n{journal()}", file=sys.stderr)
-sys.exit(failed)
+def test_enabled_service_starts_at_boot(machine, tarball_service):
+    machine.stop()
+    podman.run("start", machine.name)
+    await_boot(machine)
+    assert machine.execute("cat", "/proc/1/comm") == (0, "systemd\n")
+    assert machine.execute("systemctl", "is-active", "corelog") == (0, "active\n")
+    assert machine.eventually("corelog consume tarball").startswith(RECORDS)
