@@ -1,33 +1,26 @@
-"""The brokers of a run, each started when a test first asks for it."""
+"""A broker with a client that helps the tests."""
 
-import functools
-import pathlib
-import shutil
-import tempfile
-
-from tests.clients.suite.broker import Broker
 from tests.clients.suite.clients import peers
-from tests.clients.ecosystem.programs import LOGS
+from tests.cluster import single
 
-BOTH = ("offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
-        "group.initial.rebalance.delay.ms=0")
-KAFKA = ("broker.session.timeout.ms=600000", "log.cleaner.dedupe.buffer.size=2097152")
-CORELOG = ("clamp.replication.factor=false", "http.listener=off")
+BOTH = {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
+        "group.initial.rebalance.delay.ms": 0, "log.cleaner.backoff.ms": 500,
+        "log.retention.check.interval.ms": 500, "log.segment.delete.delay.ms": 500}
+KAFKA = {"broker.session.timeout.ms": 600_000, "log.cleaner.dedupe.buffer.size": 2 << 20,
+         "transaction.abort.timed.out.transaction.cleanup.interval.ms": 1000}
+CORELOG = {"clamp.replication.factor": "false"}
 
 
 class Cluster:
-    """One broker, Apache Kafka if there is no binary, and a client that helps the tests."""
+    """One broker, Apache Kafka if there is no binary. `files` is a directory for all about it."""
 
-    def __init__(self, running, name, binary, *settings):
-        self.running = running
-        self.files = pathlib.Path(running.enter_context(tempfile.TemporaryDirectory()))
-        self.data, log = self.files / "logs", LOGS / f"{name}.log"
-        self.broker = (Broker.corelog(binary, self.data, log, *BOTH, *CORELOG, *settings) if binary
-                       else Broker.reference(self.files, log, *BOTH, *KAFKA, *settings))
-        self.bootstrap = self.broker.bootstrap
-        running.callback(self.broker.stop)
-        self.broker.start()
-        self.helper = self.own(peers(self.bootstrap, LOGS)["helper"])
+    def __init__(self, running, files, binary, settings=None):
+        self.running, self.files, settings = running, files, BOTH | (settings or {})
+        self.broker = running.enter_context(
+            single.corelog(binary, files, CORELOG | settings) if binary
+            else single.apache(files, KAFKA | settings))
+        self.bootstrap = self.broker.address
+        self.helper = self.own(peers(self.bootstrap, files)["helper"])
 
     def own(self, peer):
         """Has the client end before the broker does."""
@@ -48,19 +41,3 @@ class Cluster:
 
     def positions(self, group, topic, partitions):
         return self.helper.call("group_positions", group=group, topic=topic, partitions=partitions)
-
-
-class Clusters:
-    def __init__(self, running, binary, cli):
-        self.running, self.binary, self.cli = running, binary, cli
-        shutil.rmtree(LOGS, ignore_errors=True)
-        LOGS.mkdir()
-        self.corelog = Cluster(running, "corelog", binary)
-
-    @functools.cached_property
-    def second(self):
-        return Cluster(self.running, "second", self.binary)
-
-    @functools.cached_property
-    def kafka(self):
-        return Cluster(self.running, "kafka", None)

@@ -28,7 +28,7 @@ REPLACED = (
 def comparable(text, command, cluster):
     """Its lines. Braces become parentheses, since the lists of differences have a use for them."""
     text = text.replace(str(cluster.files), "DIR").translate(str.maketrans("{}|", "()/"))
-    text = re.sub(rf"\b{cluster.broker.address[1]}\b", "PORT", text)
+    text = re.sub(rf"\b{cluster.broker.port}\b", "PORT", text)
     text = "\n".join(" ".join(line.split()) for line in text.splitlines())
     for commands, pattern, replacement in REPLACED:
         if re.search(commands, command):

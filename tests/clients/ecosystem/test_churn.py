@@ -5,18 +5,25 @@ import contextlib
 import functools
 import json
 
+import pytest
+
 from tests.clients.ecosystem.programs import JAVA, Program
 from tests.clients.python.protocol import KafkaFailure, Record
 from tests.clients.suite.report import eventually, expect, side_by_side
 from tests.clients.suite.scenarios import make
 
+pytestmark = pytest.mark.soak
+
 CLIENTS, TOPICS, PRODUCERS, ROUNDS = 10, 1_000, 2, 100
 UNKNOWN_TOPIC, TOPIC_EXISTS, INVALID_PARTITIONS, UNKNOWN_TOPIC_ID = 3, 36, 37, 100
 
 
-def run_all(report, clusters):
-    report.test("churn/own-topics", lambda: beside_producers(clusters.corelog, own_topics))
-    report.test("churn/one-name", lambda: beside_producers(clusters.corelog, one_name))
+def test_own_topics(cluster):
+    beside_producers(cluster, own_topics)
+
+
+def test_one_name(cluster):
+    beside_producers(cluster, one_name)
 
 
 def beside_producers(cluster, body):
@@ -27,7 +34,7 @@ def beside_producers(cluster, body):
             running.callback(client.stop)
         for topic in (f"{body.__name__}-{number}" for number in range(PRODUCERS)):
             make(cluster.helper, topic, 4)
-            producers[topic] = producer = running.enter_context(Program(topic, [
+            producers[topic] = producer = running.enter_context(Program(cluster.files / topic, [
                 *JAVA, "org.apache.kafka.tools.VerifiableProducer", "--topic", topic,
                 "--bootstrap-server", cluster.bootstrap, "--throughput", "200"]))
             producer.until(lambda: bool(producer.said("send_success")), True, "a first record")

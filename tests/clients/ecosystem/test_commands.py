@@ -1,5 +1,6 @@
 """The same commands against Apache Kafka and Corelog, whose output must be the same."""
 
+import contextlib
 import dataclasses
 import difflib
 import pathlib
@@ -8,15 +9,19 @@ import shlex
 import string
 import subprocess
 
+import pytest
+
 from tests.clients.differential import known
 from tests.clients.ecosystem import scene
+from tests.clients.ecosystem.clusters import Cluster
 from tests.clients.suite.clients import CACHE
 from tests.clients.ecosystem.outputs import comparable
 from tests.clients.suite.peer import Peer
-from tests.clients.ecosystem.programs import JAVA, LOGS, PATIENCE_S, Program, installed
-from tests.clients.suite.report import expect, say
+from tests.clients.ecosystem.programs import JAVA, PATIENCE_S, Program, installed
 from tests.clients.suite.scenarios import START_MS
 from tests.clients.suite.tools import JVM
+
+pytestmark = [pytest.mark.soak, pytest.mark.xdist_group("ecosystem-commands")]
 
 HERE = pathlib.Path(__file__).resolve().parent
 PACKAGE = "org.apache.kafka.tools."
@@ -47,15 +52,17 @@ class Command:
     shown: tuple = ()
 
 
-def run_all(report, clusters):
-    java = [*JVM, "-cp", f"{CACHE}/java:{CACHE}/reference-jars/*"]
-    host = clusters.corelog.own(Peer("tools", [*java, "ToolHost"], LOGS / "tools.log", None))
-    for script in ("tools", "rpk"):
-        for section, commands in sections(HERE / f"{script}.txt"):
-            name = f"{script}/{section}"
-            report.test(name, lambda: compare(name, commands, host, clusters))
-    host.stop()
-    report.test("tools/replica-verification", lambda: verify_replicas(clusters.corelog))
+@pytest.fixture(scope="module")
+def both(tested, tmp_path_factory):
+    """The broker under test, and Apache Kafka."""
+    with contextlib.ExitStack() as running:
+        yield [Cluster(running, tmp_path_factory.mktemp("broker"), it) for it in (tested, None)]
+
+
+@pytest.fixture(scope="module")
+def host(both):
+    command = [*JVM, "-cp", f"{CACHE}/java:{CACHE}/reference-jars/*", "ToolHost"]
+    return both[0].own(Peer("tools", command, both[0].files / "tools.log", None))
 
 
 def sections(path):
@@ -73,12 +80,17 @@ def sections(path):
         yield title.strip("[]"), commands
 
 
-def compare(name, commands, host, clusters):
+SECTIONS = {f"{script}/{title}": commands for script in ("tools", "rpk")
+            for title, commands in sections(HERE / f"{script}.txt")}
+
+
+@pytest.mark.parametrize("name", SECTIONS)
+def test_output_differs_only_as_listed(tested, both, host, name):
     entries = {entry: pattern for entry, pattern in known.entries(HERE).items()
-               if entry.startswith(f"{name} |") and clusters.binary}
+               if entry.startswith(f"{name} |") and tested}
     faults, found = [], []
-    for command in commands:
-        ours, theirs = (output(command, host, it) for it in (clusters.corelog, clusters.kafka))
+    for command in SECTIONS[name]:
+        ours, theirs = (output(command, host, it) for it in both)
         # Two that fail alike, say of a wrong flag, must not pass for that.
         wanted = ("exit status 1" if command.line.startswith("!") else "exit status 0",
                   *command.shown)
@@ -86,12 +98,7 @@ def compare(name, commands, host, clusters):
                    for text in wanted if not any(text in line for line in theirs)]
         lines = list(difflib.unified_diff(theirs, ours, n=0))[2:]
         found += [f"{name} | {command.line} | {line}" for line in lines if line[0] in "+-"]
-    faults += [line for line in found if not any(it.fullmatch(line) for it in entries.values())]
-    faults += [f"{entry} (listed, but does not occur)" for entry, pattern in entries.items()
-               if not any(map(pattern.fullmatch, found))]
-    for fault in faults:
-        say(f"  {fault}")
-    expect(len(faults), 0, "differences that are not listed")
+    known.expect_none(faults + known.unlisted(found, entries))
 
 
 def output(command, host, cluster):
@@ -114,15 +121,14 @@ def output(command, host, cluster):
         broker = ["--bootstrap-server", cluster.bootstrap] if tool in TOOLS else []
         status, text, _ = host.call(
             "run", main=(TOOLS | OTHERS)[tool], arguments=broker + arguments, input=command.input)
-    with open(LOGS / "commands.log", "a") as log:
-        log.write(f"{cluster.broker.name}$ {command.line}\n{text}\n")
+    print(f"{cluster.broker.kind}$ {command.line}\n{text}")
     return [*comparable(text, command.line, cluster), f"exit status {status}"]
 
 
-def verify_replicas(cluster):
+def test_replica_verification(cluster):
     """The one tool that never ends."""
     scene.settle(cluster)
     command = [*JAVA, PACKAGE + "ReplicaVerificationTool", "--broker-list", cluster.bootstrap,
                "--topics-include", "events", "--time", "-2", "--report-interval-ms", "500"]
-    with Program("replica-verification", command) as tool:
+    with Program(cluster.files / "replica-verification", command) as tool:
         tool.until(lambda: bool(tool.said("max lag is 0 for partition events")), True, "a report")

@@ -1,28 +1,18 @@
 """Kafka Connect: from a file to a file in both modes, and from PostgreSQL through Debezium."""
 
-import contextlib
-import glob
 import json
-import os
-import pathlib
-import shutil
-import subprocess
-import tempfile
+
+import pytest
 
 from tests.cluster.ports import free_port
 from tests.clients.suite.connect import STRINGS
-from tests.clients.ecosystem.programs import JAVA, Program, http, installed
+from tests.clients.ecosystem.programs import JAVA, Program, http, postgres
 from tests.clients.suite.report import expect
-from tests.clients.suite.tools import checked
+
+pytestmark = pytest.mark.soak
 
 INTERNAL = ("config", "offset", "status")
 LINES = 500
-
-
-def run_all(report, clusters):
-    for mode in ("standalone", "distributed"):
-        report.test(f"connect/{mode}", lambda: files(clusters.corelog, mode))
-    report.test("connect/debezium", lambda: debezium(clusters.corelog))
 
 
 class Worker(Program):
@@ -38,7 +28,7 @@ class Worker(Program):
             settings[f"{kind}.storage.topic"] = f"{name}-{kind}"
             settings[f"{kind}.storage.replication.factor"] = 1
         main = f"org.apache.kafka.connect.cli.Connect{mode.title()}"
-        super().__init__(name, [*JAVA, main, cluster.properties(name, settings)])
+        super().__init__(cluster.files / name, [*JAVA, main, cluster.properties(name, settings)])
 
     def ask(self, path, *request):
         return json.loads(http(f"{self.url}/connectors/{path}", *request))
@@ -49,7 +39,8 @@ class Worker(Program):
                    ["RUNNING"], f"tasks of {name}")
 
 
-def files(cluster, mode):
+@pytest.mark.parametrize("mode", ["standalone", "distributed"])
+def test_files(cluster, mode):
     """A second life goes on where the first ended; in distributed mode by its topics alone."""
     source, sink = cluster.files / f"{mode}.in", cluster.files / f"{mode}.out"
     worker = Worker(cluster, mode, mode)
@@ -73,13 +64,14 @@ def files(cluster, mode):
         expect(cluster.helper.configs(f"{mode}-{kind}")["cleanup.policy"], "compact", kind)
 
 
-def debezium(cluster):
+def test_debezium(cluster):
     """A snapshot, then an insert, an update, and a delete with its tombstone."""
     def changes():
         values = [json.loads(it.value or "null") for it in cluster.read("shop.public.items")]
         return [value and (value["op"], value["after"]) for value in values]
 
-    with postgres() as (port, sql), Worker(cluster, "debezium", "distributed") as worker:
+    with (postgres(cluster.files) as (port, sql),
+          Worker(cluster, "debezium", "distributed") as worker):
         sql("create table items (id int primary key, n int); insert into items values (1, 10)")
         worker.add("shop", {
             "connector.class": "io.debezium.connector.postgresql.PostgresConnector",
@@ -94,26 +86,3 @@ def debezium(cluster):
             "delete from items where id = 2")
         wanted += [("c", {"id": 2, "n": 20}), ("u", {"id": 1, "n": 11}), ("d", None), None]
         worker.until(changes, wanted, "the changes")
-
-
-@contextlib.contextmanager
-def postgres():
-    """A database of its own: its port, and a function that runs statements."""
-    path = ":".join([*glob.glob("/usr/lib/postgresql/*/bin"), os.environ["PATH"]])
-    programs, port = pathlib.Path(installed("initdb", path)).resolve().parent, str(free_port())
-    address = ["-h", "127.0.0.1", "-p", port]
-    with tempfile.TemporaryDirectory() as data:
-        how = {"cwd": data}
-        if os.getuid() == 0:  # as whom it does not run
-            how["user"] = "nobody"
-            shutil.chown(data, "nobody")
-        checked([programs / "initdb", "--no-sync", "-U", "postgres", "-E", "UTF8", data], **how)
-        command = [programs / "postgres", "-D", data, "-k", data, *address, "--wal_level=logical"]
-        with Program("postgres", command, **how) as server:
-            server.until(lambda: subprocess.call([programs / "pg_isready", "-q", *address]), 0,
-                         "pg_isready")
-            try:
-                yield port, lambda text: checked(
-                    [programs / "psql", *address, "-U", "postgres", "-c", text])
-            finally:
-                server.stop()

@@ -3,21 +3,17 @@
 import json
 import os
 
+import pytest
+
 from tests.clients.ecosystem import scene
 from tests.cluster.ports import free_port
 from tests.clients.ecosystem.programs import Program, http, installed
 from tests.clients.suite.report import expect
 
+pytestmark = pytest.mark.soak
+
 GROUPS = ("classic", "consumer", "idle")
 LAGS = [end - committed for end, committed in zip(scene.ENDS, scene.COMMITTED)]
-
-
-def run_all(report, clusters):
-    cluster = clusters.corelog
-    report.test("exporters/kafka_exporter", lambda: kafka_exporter(cluster))
-    for mode in ("adminApi", "offsetsTopic"):
-        report.test(f"exporters/kminion-{mode}", lambda: kminion(cluster, mode))
-    report.test("exporters/burrow", lambda: burrow(cluster))
 
 
 def scrape(port):
@@ -34,7 +30,7 @@ def await_series(exporter, port, wanted):
     exporter.until(wrong, {}, "series with wrong values")
 
 
-def kafka_exporter(cluster):
+def test_kafka_exporter(cluster):
     port = free_port()
     command = [installed("kafka_exporter"), f"--kafka.server={cluster.bootstrap}",
                f"--web.listen-address=127.0.0.1:{port}"]
@@ -47,11 +43,12 @@ def kafka_exporter(cluster):
     for group in GROUPS:
         labels = f'{{consumergroup="{group}",topic="events"}}'
         wanted[f"kafka_consumergroup_lag_sum{labels}"] = sum(LAGS)
-    with Program("kafka_exporter", command) as exporter:
+    with Program(cluster.files / "kafka_exporter", command) as exporter:
         await_series(exporter, port, wanted)
 
 
-def kminion(cluster, mode):
+@pytest.mark.parametrize("mode", ["adminApi", "offsetsTopic"])
+def test_kminion(cluster, mode):
     """It asks for the offsets of groups, or decodes their topic; and sends records to itself."""
     def probes(what):
         return sum(value for series, value in scrape(port).items()
@@ -70,7 +67,7 @@ def kminion(cluster, mode):
     for group in GROUPS:
         labels = f'{{group_id="{group}",topic_name="events"}}'
         wanted[f"kminion_kafka_consumer_group_topic_lag{labels}"] = sum(LAGS)
-    with Program(f"kminion-{mode}", command, env=os.environ | settings) as exporter:
+    with Program(cluster.files / "kminion", command, env=os.environ | settings) as exporter:
         await_series(exporter, port, wanted)
         for what in ("messages_received", "offset_commits"):
             exporter.until(lambda: probes(what) > 0, True, what)
@@ -79,7 +76,7 @@ def kminion(cluster, mode):
             expect(probes(what), 0, what)
 
 
-def burrow(cluster):
+def test_burrow(cluster):
     """It decodes offsets and members from __consumer_offsets."""
     def told(group, field):
         found = json.loads(http(f"http://{address}/v3/kafka/one/consumer/{group}"))
@@ -91,7 +88,7 @@ def burrow(cluster):
     (cluster.files / "burrow.json").write_text(json.dumps({
         "httpserver": {"default": {"address": address}}, "cluster": {"one": source},
         "consumer": {"one": source | {"cluster": "one"}}}))
-    with Program("burrow", command, cwd=cluster.files) as monitor:
+    with Program(cluster.files / "burrow", command, cwd=cluster.files) as monitor:
         for group in GROUPS:
             monitor.until(lambda: told(group, "current-lag"), LAGS, f"lags of {group}")
         monitor.until(lambda: told("classic", "owner"), ["/127.0.0.1"] * 2, "owners")

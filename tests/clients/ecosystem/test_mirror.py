@@ -1,11 +1,15 @@
 """MirrorMaker 2 copies records, configs and the offsets of groups, both ways at once."""
 
-from tests.clients.ecosystem.programs import JAVA, Program
+import pytest
+
+from tests.clients.ecosystem.clusters import Cluster
+from tests.clients.ecosystem.programs import JAVA, MIRROR_MAKER, Program
 from tests.clients.python.protocol import Record
 from tests.clients.suite.report import expect
 from tests.clients.suite.scenarios import START_MS, make
 
-MAIN = "org.apache.kafka.connect.mirror.MirrorMaker"
+pytestmark = pytest.mark.soak
+
 OFTEN = ("refresh.topics", "refresh.groups", "sync.topic.configs", "sync.topic.acls",
          "sync.group.offsets", "emit.checkpoints")
 REPLICATED = ("", "checkpoints.topic.", "heartbeats.topic.", "offset-syncs.topic.",
@@ -18,14 +22,10 @@ SETTINGS = {
 RECORDS, TRIMMED = 200, 50
 
 
-def run_all(report, clusters):
-    report.test("mirror/corelog-corelog",
-                lambda: mirror({"a": clusters.corelog, "b": clusters.second}))
-    report.test("mirror/kafka-corelog",
-                lambda: mirror({"k": clusters.kafka, "c": clusters.corelog}))
-
-
-def mirror(ends):
+@pytest.mark.parametrize("peer", ["corelog", "kafka"])
+def test_both_ways(cluster, running, tested, tmp_path, peer):
+    ends = {"a": Cluster(running, tmp_path / peer, tested if peer == "corelog" else None),
+            "b": cluster}
     one, other = ends
     name = f"mirrored-{one}{other}"
     settings = SETTINGS | {"clusters": f"{one},{other}", "topics": name, "groups": name}
@@ -35,7 +35,8 @@ def mirror(ends):
                      f"{source}.plugin.discovery": "service_load",
                      f"{source}->{target}.enabled": "true"}
         flows.append(Flow(source, ends[source], ends[target], name))
-    with Program(name, [*JAVA, MAIN, ends[one].properties(name, settings)]) as maker:
+    command = [*JAVA, MIRROR_MAKER, ends[one].properties(name, settings)]
+    with Program(tmp_path / name, command) as maker:
         for step in (Flow.copied, Flow.checkpointed, Flow.changed):
             for flow in flows:
                 step(flow, maker)

@@ -4,24 +4,20 @@ import collections
 import random
 import shutil
 
+import pytest
+
 from tests.clients.suite.members import SESSION_MS
 from tests.clients.ecosystem.programs import JAVA, JAVA_4_4, Program
 from tests.clients.python.protocol import Record
 from tests.clients.suite.report import expect
 from tests.clients.suite.scenarios import START_MS, make
 
+pytestmark = pytest.mark.soak
+
 WORD_COUNT = "org.apache.kafka.streams.examples.wordcount.WordCountDemo"
 LINES, COUNTS = "streams-plaintext-input", "streams-wordcount-output"
 STRINGS = "org.apache.kafka.common.serialization.Serdes$StringSerde"
 ORDERS, CUSTOMERS = 100, 7
-
-
-def run_all(report, clusters):
-    report.test("streams/word-count-demo", lambda: word_count(clusters.corelog))
-    report.test("streams/joins", lambda: joins(clusters.corelog))
-    report.test("streams/word-count-demo-in-streams-group",
-                lambda: word_count(clusters.second, "streams"))
-    report.test("streams/joins-in-streams-group", lambda: joins(clusters.second, "streams"))
 
 
 def application(cluster, name, main, protocol):
@@ -31,7 +27,8 @@ def application(cluster, name, main, protocol):
         "repartition.purge.interval.ms": 500, "consumer.session.timeout.ms": 2 * SESSION_MS,
         "default.key.serde": STRINGS, "default.value.serde": STRINGS})
     java = JAVA_4_4 if protocol == "streams" else JAVA
-    return Program(name, [*java, f"-Djava.io.tmpdir={cluster.files}", main, settings])
+    return Program(cluster.files / name,
+                   [*java, f"-Djava.io.tmpdir={cluster.files}", main, settings])
 
 
 def latest(cluster, topic, decode):
@@ -39,12 +36,13 @@ def latest(cluster, topic, decode):
 
 
 def kill_broker(cluster):
-    if cluster.broker.name == "Corelog":  # as in copying.killed
+    if cluster.broker.kind == "corelog":
         cluster.broker.kill()
         cluster.broker.start()
 
 
-def word_count(cluster, protocol="classic"):
+@pytest.mark.parametrize("protocol", ["classic", "streams"])
+def test_word_count_demo(cluster, protocol):
     """Its second life has lost its disk, counts on from the changelog, and loses the broker."""
     helper, written, chance = cluster.helper, collections.Counter(), random.Random(1)
     shuffled = "words-KSTREAM-AGGREGATE-STATE-STORE-0000000003-repartition"
@@ -76,7 +74,8 @@ def word_count(cluster, protocol="classic"):
         shutil.rmtree(cluster.files / "words")
 
 
-def joins(cluster, protocol="classic"):
+@pytest.mark.parametrize("protocol", ["classic", "streams"])
+def test_joins(cluster, protocol):
     """A stream with a stream, a table and a global table; two tables by a foreign key."""
     def write(topic, pairs, at_ms):
         cluster.helper.produce(topic, [

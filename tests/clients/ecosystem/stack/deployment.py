@@ -4,10 +4,11 @@ import contextlib
 import functools
 import os
 import re
-import shutil
 import subprocess
+import tempfile
+from pathlib import Path
 
-from tests.clients.ecosystem.programs import LOGS, PATIENCE_S, Program
+from tests.clients.ecosystem.programs import PATIENCE_S, Program
 from tests.clients.suite.report import expect
 from tests.clients.suite.tools import checked
 from tests.cluster.admin import GROUP, Admin, require, until
@@ -52,13 +53,11 @@ class ScramCluster(Cluster):
 class Deployment(contextlib.ExitStack):
     """Ends all that was started in it. Its directory keeps the logs and configurations."""
 
-    def __init__(self, name, user, clusters):
+    def __init__(self, directory, user, binary, is_reference):
         super().__init__()
-        self.name, self.user = name, user
-        self.directory = LOGS / name
-        self.directory.mkdir(parents=True)
+        self.directory, self.user = directory, user
         self.cluster = ScramCluster(
-            clusters.cli, self.directory, ("corelog" if clusters.binary else "java",) * 3,
+            binary, self.directory, ("java" if is_reference else "corelog",) * 3,
             controller_kind=COMBINED, is_static=True, security="SASL_SSL", settings=SETTINGS)
         self.security, self.admin = self.cluster.security, Admin(self.cluster)
         self.programs = []
@@ -117,7 +116,8 @@ class Deployment(contextlib.ExitStack):
                 "sasl.password": self.security.password, "ssl.ca.location": str(self.security.ca)}
 
     def run(self, name, command, user=None, **environment):
-        program = Program(f"{self.name}/{name}", command, cwd=self.directory, user=user,
+        program = Program(self.directory / name, command, user=user,
+                          cwd=self.scratch if user else self.directory,
                           stdin=subprocess.DEVNULL, env=os.environ | environment)
         self.programs.append(self.enter_context(program))
         return program
@@ -128,10 +128,10 @@ class Deployment(contextlib.ExitStack):
 
     @functools.cached_property
     def scratch(self):
-        """For data that nobody needs after the test."""
-        path = self.directory / "scratch"
-        path.mkdir()
-        self.callback(shutil.rmtree, path, ignore_errors=True)
+        """For data that nobody needs after the test. Other users can reach it."""
+        scratch = tempfile.TemporaryDirectory(dir="/var/tmp", ignore_cleanup_errors=True)
+        path = Path(self.enter_context(scratch))
+        path.chmod(0o755)
         return path
 
     def kill(self, program):

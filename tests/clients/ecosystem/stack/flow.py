@@ -4,7 +4,7 @@ import collections
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-from tests.clients.suite.report import expect, say
+from tests.clients.suite.report import expect
 
 BATCH, PAUSE_S = 6, 0.15
 # A multiple of the partitions, so that a customer's orders stay in one.
@@ -74,7 +74,7 @@ class Flow:
     def check(self, wanted, may_repeat=False):
         found = self.read()
         check_records(found, list(wanted), may_repeat)
-        say(f"   {self.deployment.name}: {len(self.orders)} records in, {len(found)} out")
+        print(f"{len(self.orders)} records in, {len(found)} out")
 
 
 def check_records(found, wanted, may_repeat=False):

@@ -1,7 +1,7 @@
 """MirrorMaker 2 copies a topic and a group's offsets from Apache Kafka, exactly once."""
 
 from tests.clients.ecosystem.clusters import Cluster
-from tests.clients.ecosystem.mirror import MAIN
+from tests.clients.ecosystem.programs import MIRROR_MAKER
 from tests.clients.suite.report import expect
 from tests.clients.suite.scenarios import make
 from tests.cluster import CACHE
@@ -22,12 +22,12 @@ def commit(kafka, offsets):
 
 
 def run(deployment):
-    kafka = Cluster(deployment, f"{deployment.name}/kafka", None)
+    kafka = Cluster(deployment, deployment.directory / "kafka", None)
     make(kafka.helper, "orders", len(topics.PARTITIONS))
     commit(kafka, topics.ends([]))
     settings = deployment.block(
         "mirror", kafka_bootstrap=kafka.bootstrap, url=f"http://{HOST}:{free_port()}")
-    deployment.java("mirror", "-cp", f"{CACHE}/jars/*:{CACHE}/ecosystem-jars/*", MAIN,
+    deployment.java("mirror", "-cp", f"{CACHE}/jars/*:{CACHE}/ecosystem-jars/*", MIRROR_MAKER,
                     deployment.file("mirror.properties", settings))
     read = topics.reader(deployment, COPY, lambda message: message)
     flow = Flow(deployment, topics.writer({"bootstrap.servers": kafka.bootstrap}),

@@ -1,13 +1,14 @@
 """The tests' packages, from scripts/lib/packages.toml."""
 
 import importlib
+import subprocess
 import sys
 from pathlib import Path
 
-from installer import Installer
+from installer import PINS, Installer
 
 from tests.clients.ecosystem.programs import installed
-from tests.cluster import CACHE
+from tests.cluster import CACHE, CLIENTS
 
 HERE = Path(__file__).resolve().parent
 INSTALLER = Installer(CACHE / "stack")
@@ -25,8 +26,10 @@ def pypi(name):
 
 
 def library(name, module):
-    """A module of a PyPI package."""
-    sys.path.append(str(pypi(name)))
+    """A module of a PyPI package, which joins the tests' environment."""
+    subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", PINS["pypi"][name],
+                    "--constraint", CLIENTS / "python/requirements.txt"], check=True)
+    importlib.invalidate_caches()
     return importlib.import_module(module)
 
 

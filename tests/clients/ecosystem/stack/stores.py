@@ -5,8 +5,7 @@ import os
 import secrets
 import shutil
 
-from tests.clients.ecosystem.connectors import postgres
-from tests.clients.ecosystem.programs import http
+from tests.clients.ecosystem.programs import http, postgres
 from tests.clients.suite.tools import checked
 from tests.cluster.ports import free_port
 
@@ -16,7 +15,7 @@ from .deployment import HOST
 
 class Postgres:
     def __init__(self, deployment):
-        self.port, self.sql = deployment.enter_context(postgres())
+        self.port, self.sql = deployment.enter_context(postgres(deployment.directory))
         self.url = f"jdbc:postgresql://{HOST}:{self.port}/postgres?user=postgres"
         self.sql("create table orders (id int primary key, customer text, amount int)")
 

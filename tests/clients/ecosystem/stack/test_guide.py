@@ -10,11 +10,11 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import pytest
 from installer import ROOT
 
-from tests.clients.ecosystem.connectors import postgres
-from tests.clients.ecosystem.programs import LOGS, PATIENCE_S, Program, http
-from tests.clients.suite.report import expect, say
+from tests.clients.ecosystem.programs import PATIENCE_S, Program, http, postgres
+from tests.clients.suite.report import expect
 from tests.clients.suite.tools import checked
 from tests.cluster.ports import free_port
 from tests.cluster.security import ADMIN
@@ -22,6 +22,8 @@ from tests.cluster.security import ADMIN
 from . import manual
 from .connect import install
 from .deployment import HOST, Deployment
+
+pytestmark = pytest.mark.soak
 
 BLOCKS = manual.blocks_of(ROOT / "docs/connect.md")
 IDS, PAUSE_S = 40, 0.5
@@ -42,15 +44,16 @@ CHANGES = (
 class Guide:
     """A reader's shell, database and worker."""
 
-    def __init__(self, running, name, corelog, **environment):
+    def __init__(self, running, logs, corelog, **environment):
         install("debezium", "jdbc")
-        self.running, self.name, self.directory = running, name, LOGS / name / "shell"
+        self.running, self.logs, self.directory = running, logs, logs / "shell"
         self.directory.mkdir(parents=True)
         (self.directory / "corelog").symlink_to(Path(corelog).resolve())
         self.address, self.worker = f"{HOST}:{free_port()}", None
+        port, _ = running.enter_context(postgres(logs))
         self.environment = os.environ | environment | {
             "PATH": f"{self.directory}:{os.environ['PATH']}", "PGCLIENTENCODING": "UTF8",
-            "PGHOST": HOST, "PGPORT": running.enter_context(postgres())[0], "PGUSER": "postgres",
+            "PGHOST": HOST, "PGPORT": port, "PGUSER": "postgres",
             "PGPASSWORD": secrets.token_hex(), "CORELOG_CONNECT_URL": f"http://{self.address}"}
 
     def run(self, *command, text=""):
@@ -70,7 +73,7 @@ class Guide:
         self.follow("tables")
         command = ["bash", "-c", f'exec "$0"/{BLOCKS[block].strip()} --listen {self.address}', ROOT]
         self.worker = self.running.enter_context(Program(
-            f"{self.name}/worker", command, cwd=self.directory, env=self.environment | environment))
+            self.logs / "worker", command, cwd=self.directory, env=self.environment | environment))
         self.worker.until(lambda: len(self.worker.said("connect ready")), 1, "the ready line")
         self.follow("connectors")
         self.await_equal("after the snapshot")
@@ -114,7 +117,7 @@ class Guide:
             changer.result()
         self.advance(f"the end {when}")
         self.await_equal(when)
-        say(f"   {self.name}: {len(self.sql('reports', 'TABLE orders'))} equal rows {when}")
+        print(f"{len(self.sql('reports', 'TABLE orders'))} equal rows {when}")
 
 
 def check_offsets(guide):
@@ -147,9 +150,9 @@ def check_workers_output(guide):
     expect(guide.connect("describe", "reports")["config"]["http.headers"], "[hidden]", "headers")
 
 
-def single(name, clusters):
+def test_single(binary, cluster, tmp_path):
     with contextlib.ExitStack() as running:
-        guide = Guide(running, name, clusters.cli, CORELOG_BOOTSTRAP=clusters.corelog.bootstrap)
+        guide = Guide(running, tmp_path, binary, CORELOG_BOOTSTRAP=cluster.bootstrap)
         guide.start("worker")
         with guide.changing("after a TRUNCATE"):
             guide.advance("before the TRUNCATE")
@@ -160,12 +163,12 @@ def single(name, clusters):
         guide.worker.stop()
 
 
-def secured(name, clusters):
-    with Deployment(name, "connect", clusters) as deployment:
+def test_secured(binary, tested, tmp_path):
+    with Deployment(tmp_path, "connect", binary, not tested) as deployment:
         cluster, security = deployment.cluster, deployment.security
         deployment.enter_context(cluster)
         guide = Guide(
-            deployment, name, clusters.cli, CORELOG_BOOTSTRAP=cluster.bootstrap,
+            deployment, tmp_path, binary, CORELOG_BOOTSTRAP=cluster.bootstrap,
             CORELOG_COMMAND_CONFIG=str(security.properties(ADMIN)), PASSWORD=security.password,
             CA_FILE=str(security.ca))
         guide.follow("user")
@@ -185,8 +188,6 @@ def secured(name, clusters):
             deployment.enter_context(guide.worker)
             guide.worker.until(lambda: first_listing(guide), ["reports", "shop"], "the connectors")
         deployment.check_nodes()
-    for node in cluster.nodes:
-        node.wipe()
 
 
 def first_listing(guide):

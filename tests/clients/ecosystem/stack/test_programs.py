@@ -1,10 +1,13 @@
-"""The list of tests. Each has a cluster of its own."""
+"""Each program has a cluster of its own."""
 
 import functools
-import os
 
-from . import connect, flink, gateway, guide, mirror, registry, spark, streams
+import pytest
+
+from . import connect, flink, gateway, mirror, registry, spark, streams
 from .deployment import Deployment
+
+pytestmark = pytest.mark.soak
 
 # The first part of a name is the program's user.
 TESTS = {
@@ -24,19 +27,10 @@ TESTS = {
 }
 
 
-def run_all(report, clusters):
-    os.environ["AWS_EC2_METADATA_DISABLED"] = "true"
-    for test in guide.single, guide.secured:
-        name = f"stack/connect/guide/{test.__name__}"
-        report.test(name, functools.partial(test, name, clusters))
-    for name in TESTS:
-        report.test(f"stack/{name}", functools.partial(run, name, clusters))
-
-
-def run(name, clusters):
-    with Deployment(f"stack/{name}", name.split("/")[0], clusters) as deployment:
+@pytest.mark.parametrize("name", TESTS)
+def test_program(binary, tested, tmp_path, monkeypatch, name):
+    monkeypatch.setenv("AWS_EC2_METADATA_DISABLED", "true")
+    with Deployment(tmp_path, name.split("/")[0], binary, not tested) as deployment:
         deployment.start()
         TESTS[name](deployment)
         deployment.check_nodes()
-    for node in deployment.cluster.nodes:
-        node.wipe()
