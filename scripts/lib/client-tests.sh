@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what tests/clients needs into its cache, each part only when its pins changed.
 # Usage: client-tests.sh CACHE PART...
-# Parts: jars reference-jars java go python kcat ecosystem old-kafka avro serializers console
+# Parts: jars reference-jars java go python kcat ecosystem old-kafka avro serializers console prometheus
 set -euo pipefail
 
 clients=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../tests/clients" && pwd)
@@ -89,6 +89,22 @@ install_serializers() {
 }
 
 install_console() { "$clients/js/install" "$cache" console-js "$clients/../console"; }
+
+# Unpacks Debian's packages, since installing them would start a service. Later releases of Debian
+# have a package for each program.
+install_prometheus() {
+    local program
+    for program in prometheus promtool; do
+        if command -v "$program" >/dev/null || [[ -x $cache/prometheus/usr/bin/$program ]]; then
+            continue
+        fi
+        command -v apt-get >/dev/null || need "$program"
+        [[ $(id -u) != 0 ]] || apt-get update -qq >&2
+        mkdir -p "$cache/prometheus"
+        (cd "$cache/prometheus" && apt-get download -qq "$program" &&
+            dpkg-deb --extract "$program"_*.deb . && rm "$program"_*.deb) >&2
+    done
+}
 
 install_kcat() {
     command -v kcat >/dev/null && return

@@ -1,63 +1,56 @@
-"""The dashboard and the alerts of a cluster's broker. Run by scripts/monitoring."""
+"""The dashboard and the alerts of a cluster's broker."""
 
 import json
-import re
 import signal
-import tempfile
-from pathlib import Path
+
+import pytest
 
 from tests.cluster.launch import Cluster
-from tests.monitoring import check
+from tests.cluster.single import install_kafka
+from tests.monitoring.prometheus import Prometheus
+
+pytestmark = pytest.mark.soak
 
 UNDER_REPLICATED = "kafka_server_replicamanager_underreplicatedpartitions"
 
 
-def fires(name):
-    query = f'ALERTS{{alertname="{name}",alertstate="firing"}}'
-    check.expect(f"{name} fires", lambda: check.has_data(query))
+def fires(prometheus, name):
+    prometheus.await_data(f'ALERTS{{alertname="{name}",alertstate="firing"}}')
 
 
-def flap(follower):
+def flap(prometheus, follower):
     """The controller does not fence the paused follower, so each leader shrinks its ISR."""
     # A record for the paused broker would wait until the controller has fenced that broker.
-    topic = check.run(check.BINARY, "topic", "describe", "events", "--output=json",
-                      "--bootstrap", check.KAFKA)
+    topic = prometheus.client("topic describe events --output=json")
     led = next(one["partition"] for one in json.loads(topic)["partitions"] if one["leader"] == 1)
-    for number in range(1, 5):
+    for _ in range(4):
         follower.send(signal.SIGSTOP)
-        check.expect(f"shrink {number}", lambda: check.has_data(f"{UNDER_REPLICATED} > 0"),
-                     lambda: check.client(f"produce events --acks 1 -p {led}", given="late\n"))
+        prometheus.await_data(f"{UNDER_REPLICATED} > 0", lambda: prometheus.client(
+            f"produce events --acks 1 -p {led}", given="late\n"))
         follower.send(signal.SIGCONT)
-        check.expect(f"expansion {number}", lambda: check.has_data(f"{UNDER_REPLICATED} == 0"))
+        prometheus.await_data(f"{UNDER_REPLICATED} == 0")
 
 
-def check_alerts(cluster):
+def check_alerts(prometheus, cluster):
     _, second, third = cluster.brokers
-    check.expect("no alert of replication", lambda: not check.has_data(
-        'ALERTS{alertname=~".*(Isr|Replicated|Leader|Follower|Controller).*"}'))
-    check.client("topic create single --partitions 3 --replication-factor 1")
-    flap(third)
-    fires("CorelogIsrFlapping")
+    prometheus.await_no_data('ALERTS{alertname=~".*(Isr|Replicated|Leader|Follower|Controller).*"}')
+    prometheus.client("topic create single --partitions 3 --replication-factor 1")
+    flap(prometheus, third)
+    fires(prometheus, "CorelogIsrFlapping")
     third.stop()
     for name in ("CorelogUnderReplicated", "CorelogUnderMinIsr", "CorelogPartitionsLeaderless"):
-        fires(name)
+        fires(prometheus, name)
     cluster.controllers[0].kill()
-    fires("CorelogNoController")
+    fires(prometheus, "CorelogNoController")
     second.kill()
-    fires("CorelogLeaderUnreachable")
+    fires(prometheus, "CorelogLeaderUnreachable")
 
 
-def main():
-    rules = re.sub(r"for: \d+m", "for: 1s", check.run(check.BINARY, "generate", "alerts"))
-    with (tempfile.TemporaryDirectory(dir=check.BINARY.parent) as folder,
-          Cluster(check.BINARY, Path(folder) / "cluster",
-                  settings={"replica.lag.time.max.ms": 2000},
-                  controller_settings={"broker.session.timeout.ms": 60_000}) as cluster):
+def test_panels_have_data_and_alerts_fire(binary, tmp_path):
+    install_kafka()
+    with Cluster(binary, tmp_path / "cluster", settings={"replica.lag.time.max.ms": 2000},
+                 controller_settings={"broker.session.timeout.ms": 60_000}) as cluster:
         first = cluster.broker(1)
-        check.KAFKA, check.HTTP = first.address, first.http_address
-        with check.prometheus(Path(folder), rules):
-            check.check_running_broker("--config min.insync.replicas=3")
-            check_alerts(cluster)
-
-
-main()
+        with Prometheus(tmp_path, first, [first], is_hasty=True) as prometheus:
+            prometheus.check_running_broker("--config min.insync.replicas=3")
+            check_alerts(prometheus, cluster)
