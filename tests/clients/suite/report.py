@@ -1,87 +1,14 @@
-"""One line per test, and what decides whether a test passed."""
+"""Checks and waits that the Python tests share."""
 
-import collections
-import copy
-import fnmatch
-import socket
 import threading
 import time
-import traceback
 
-from tests.clients.python.protocol import KafkaFailure, Unsupported
-
-
-class BrokerGone(Exception):
-    """The broker accepts no connection any more: the tests that are left would only wait."""
-
+from tests.clients.python.protocol import KafkaFailure
 
 AT_ONCE = 10
 BUSY_AT_ONCE = 4  # of tests that compute more than they wait
 
 checks_timings = False  # set by `run --timings`
-
-
-class Report:
-    """Runs tests whose name contains `only`, or one of a list; counts what came of them.
-
-    Threads may share it.
-    """
-
-    def __init__(self, only, bootstrap=None):
-        self.only = [only] if isinstance(only, str) else only or [""]
-        self.address = bootstrap and bootstrap.rsplit(":", 1)
-        self.counting = threading.Lock()
-        self.counts = collections.Counter()
-        self.skips = {}  # why the tests whose name matches a pattern are not run
-
-    def about(self, broker):
-        """A report with the same totals, for the tests of another broker."""
-        other = copy.copy(self)
-        other.address = broker.address
-        return other
-
-    def wants(self, name):
-        return any(text in name for text in self.only)
-
-    def test(self, name, body):
-        if not self.wants(name):
-            return
-        started = time.monotonic()
-        try:
-            for pattern, why in self.skips.items():
-                if fnmatch.fnmatch(name, pattern):
-                    raise Unsupported(why)
-            body()
-        except Unsupported as error:
-            self.count("skipped", f"skipped {name}: {error}")
-        except Exception as error:
-            why = f"{type(error).__name__}: {' '.join(str(error).split())[:600]}"
-            if isinstance(error, OSError):  # its message does not say what was tried
-                frames = traceback.extract_tb(error.__traceback__)[1:]
-                why += " in " + " > ".join(f"{frame.name}:{frame.lineno}" for frame in frames)
-            self.count("failed", f"FAILED {name}: {why}")
-            self.need_broker()
-        else:
-            self.count("passed", f"ok {name} ({time.monotonic() - started:.1f} s)")
-
-    def count(self, outcome, line):
-        with self.counting:
-            self.counts[outcome] += 1
-            say(line)
-
-    def need_broker(self):
-        if self.address is None:
-            return
-        try:
-            socket.create_connection(self.address, timeout=5).close()
-        except OSError as error:
-            raise BrokerGone(f"the broker accepts no connection: {error}")
-
-    def close(self):
-        """Prints the totals; the exit status of the suite."""
-        passed, failed, skipped = (self.counts[name] for name in ("passed", "failed", "skipped"))
-        say(f"{passed} passed, {failed} failed, {skipped} skipped")
-        return 1 if failed or not passed else 0
 
 
 def side_by_side(bodies, at_once=AT_ONCE):
