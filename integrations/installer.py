@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 LIB = Path(__file__).resolve().parent
-ROOT = LIB.parents[1]
+ROOT = LIB.parent
 # Otherwise this is the read-only copy of a package.
 IS_CHECKOUT = (ROOT / "Cargo.toml").exists()
 PINS = tomllib.loads((LIB / "packages.toml").read_text())

@@ -38,7 +38,8 @@ def exists(file: Path, anchor: str) -> bool:
 
 def sources() -> list[Path]:
     found = [file for file in ROOT.iterdir() if file.is_file()]
-    for top in ("bench", "docs", "engine", "packaging", "scripts", "server", "tests", "tuning"):
+    for top in ("bench", "docs", "engine", "integrations", "packaging", "scripts", "server",
+                "tests", "tuning"):
         for directory, folders, names in os.walk(ROOT / top):
             folders[:] = [name for name in folders if name[0] not in "._" and name != "target"]
             found += [Path(directory, name) for name in names]

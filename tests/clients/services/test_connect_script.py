@@ -8,7 +8,7 @@ from tests.clients.services.test_cli import has, run
 from tests.clients.suite.report import expect
 from tests.cluster.ports import free_port
 
-SCRIPTS = Path(__file__).resolve().parents[3] / "scripts"
+ROOT = Path(__file__).resolve().parents[3]
 
 
 def test_mistakes_are_named_before_a_download(site):
@@ -30,13 +30,13 @@ def test_mistakes_are_named_before_a_download(site):
             ([mutual, "--config", tls], 1, "no broker answers"),
             (["jdbc"], 1, "no broker answers"),
         ):
-            said = run([SCRIPTS / "connect", *unused, *arguments], code).stderr
+            said = run([ROOT / "scripts/connect", *unused, *arguments], code).stderr
             has(said, words)
             assert not any(word in said for word in ("pepper", "Traceback", "once")), said
 
 
 def test_each_client_gets_the_login(site):
-    module = runpy.run_path(SCRIPTS / "lib/connect_settings.py")
+    module = runpy.run_path(ROOT / "integrations/connect_settings.py")
     file = site.directory / "login.properties"
     text = "# a \\\ngroup.id=mine\nssl.key.password : zoë\\\n   \\\\\n"
     wanted = [rf"{client}ssl.key.password=zo\u00eb\\"

@@ -248,9 +248,10 @@ def test_the_pages_remedies_for_bad_records(site):
 
 def installed_copy(directory):
     """A link to the script as a package has it, and a cache with this checkout's downloads."""
-    copy, cache = directory / "usr/share/corelog/scripts", directory / "cache/corelog/sql"
-    shutil.copytree(ROOT / "scripts", copy, ignore=shutil.ignore_patterns("__pycache__"))
-    (directory / "corelog-sql").symlink_to(copy / "sql")
+    copy, cache = directory / "usr/share/corelog", directory / "cache/corelog/sql"
+    for folder in "integrations", "scripts/lib":
+        shutil.copytree(ROOT / folder, copy / folder, ignore=shutil.ignore_patterns("__pycache__"))
+    (directory / "corelog-sql").symlink_to(copy / "integrations/sql")
     script.install_flink()
     script.format_class_path()
     cache.mkdir(parents=True)

@@ -1,4 +1,4 @@
-"""The tests' packages, from scripts/lib/packages.toml."""
+"""The tests' packages, from integrations/packages.toml."""
 
 import importlib
 import subprocess

@@ -1,1 +1,1 @@
-"""The tests of the format in scripts/lib/flink."""
+"""The tests of the format in integrations/flink."""

@@ -1,4 +1,4 @@
-//! The tables of topics with a schema, whose format is in `scripts/lib/flink`.
+//! The tables of topics with a schema, whose format is in `integrations/flink`.
 
 use std::collections::BTreeMap;
 
