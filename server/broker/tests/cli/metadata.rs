@@ -9,6 +9,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 use serde_json::Value;
 
 use crate::broker::{BrokerProcess, Directory, corelog, run};
+use crate::waits::wait_until;
 use crate::{printed, refused};
 
 const EAGER: [&str; 4] = [
@@ -74,10 +75,7 @@ fn topics_outlive_their_records_in_the_log_and_a_damaged_or_missing_snapshot() {
 
     let broker = BrokerProcess::start_with(&two, &EAGER);
     // A snapshot that precedes the registration has the name of the damaged one.
-    while damaged.exists() && !dump(&damaged).status.success() {
-        assert!(begun.elapsed() < Duration::from_secs(240), "it is not replaced");
-        sleep(Duration::from_millis(10));
-    }
+    wait_until("its replacement", || !damaged.exists() || dump(&damaged).status.success());
     assert!(broker.terminate().1.contains(".checkpoint is damaged") && !draft.exists());
     let all = printed(dump(&directory.0.join("a")));
     let lines: Vec<Value> = all.lines().map(|line| line.parse().expect("JSON")).collect();
@@ -97,8 +95,5 @@ fn topics_outlive_their_records_in_the_log_and_a_damaged_or_missing_snapshot() {
         fs::remove_file(older).expect("writable");
     }
     let _broker = BrokerProcess::start(&two);
-    while newest_snapshot(&log) == only {
-        assert!(begun.elapsed() < Duration::from_secs(300), "one snapshot is all there is");
-        sleep(Duration::from_millis(10));
-    }
+    wait_until("a second snapshot", || newest_snapshot(&log) != only);
 }
