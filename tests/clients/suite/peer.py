@@ -12,6 +12,7 @@ import time
 from tests.clients.python.protocol import KafkaFailure, Record, Unsupported
 
 ANSWER_S = 60
+START_S = 120  # more for the first answer, while the adapter loads its libraries
 LEADER_S = 10
 # LEADER_NOT_AVAILABLE, NOT_LEADER_OR_FOLLOWER, NETWORK_EXCEPTION, UNKNOWN_LEADER_EPOCH, and
 # OFFSET_NOT_AVAILABLE from a new leader whose high watermark has not caught up (KIP-207)
@@ -33,7 +34,7 @@ class Peer:
         self.groups = groups  # the protocols of consumer groups that it has
         self.transactions = transactions  # the tests of its transactions, by how they begin
         self.helper = None  # a second client, for what this one does not have or must not know
-        self.process = None
+        self.process, self.answer_s = None, ANSWER_S
         self.busy = threading.Lock()  # one that several threads use, they use by call() or consume()
         self.owed = False  # an answer that nobody has read yet
 
@@ -124,13 +125,14 @@ class Peer:
                 self.process = subprocess.Popen(
                     self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log,
                     env=self.environment)
+            self.answer_s = ANSWER_S + START_S
         self.owed = True
         self.process.stdin.write(json.dumps({"op": op, **fields}).encode() + b"\n")
         self.process.stdin.flush()
 
     def receive(self):
-        answer = json.loads(self.line(time.monotonic() + ANSWER_S))
-        self.owed = False
+        answer = json.loads(self.line(time.monotonic() + self.answer_s))
+        self.owed, self.answer_s = False, ANSWER_S
         if "code" in answer:
             raise KafkaFailure(answer["code"], answer.get("message", ""))
         if "unsupported" in answer:
@@ -151,7 +153,7 @@ class Peer:
             ready.register(output, selectors.EVENT_READ)
             while not (pieces and pieces[-1].endswith(b"\n")):
                 if not ready.select(max(0, deadline - time.monotonic())):
-                    raise TimeoutError(f"{self.name} gave no answer in {ANSWER_S} s")
+                    raise TimeoutError(f"{self.name} gave no answer in {self.answer_s} s")
                 pieces.append(os.read(output, MIB))
                 if not pieces[-1]:
                     raise RuntimeError(f"{self.name} ended; see {self.log}")
