@@ -27,6 +27,12 @@ SERVICES = {
     "console": "console.listener",
 }
 AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+# For a cluster in which no node fails: a busy machine causes no election and fences no broker.
+PATIENT = {
+    "broker.session.timeout.ms": 60_000,
+    "controller.quorum.election.timeout.ms": 2_000,
+    "controller.quorum.fetch.timeout.ms": 10_000,
+}
 
 
 def sasl_settings(*listeners):
@@ -66,7 +72,8 @@ class Node:
         settings = single.SMALL | {
             "node.id": self.id,
             "log.dirs": self.data,
-            "cores": cores[self.id % len(cores)],
+            # The single nodes of pytest's workers spread over the cores.
+            "cores": cores[(os.getpid() + self.id) % len(cores)],
             "listeners": f"CLIENT://{self.bootstrap}",
             "listener.security.protocol.map": f"CLIENT:{protocol}",
             "inter.broker.listener.name": "CLIENT",
@@ -187,7 +194,7 @@ class Site:
     @functools.cached_property
     def cluster(self):
         """Three nodes like `secured`. New topics have three replicas, of which two must be live."""
-        return self.new_cluster("cluster")
+        return self.new_cluster("cluster", PATIENT)
 
     def node(self, name, settings=None, is_secured=False, starts=True):
         """A single node. `settings` is a dict, or makes a dict from the node."""
