@@ -11,12 +11,13 @@ import re
 import secrets
 import time
 
+from confluent_kafka.admin import AdminClient, NewTopic
+
 from tests.clients.security import kdc, secured
 from tests.clients.security.secured import LISTENERS, MECHANISMS, SESSION_MS, jaas
 from tests.clients.suite.clients import CACHE, HERE
 from tests.clients.suite.peer import Peer
 from tests.clients.suite.report import eventually, expect
-from tests.clients.suite.tools import TOPICS
 from tests.cluster import nodes
 
 ACLS = "org.apache.kafka.tools.AclCommand"
@@ -154,8 +155,13 @@ class Logins:
             rights = ["--operation", "All", "--topic", user]
             prefixed = ["--group", user, "--resource-pattern-type", "prefixed"]
             admin(ACLS, "--add", "--allow-principal", f"User:{user}", *rights, *prefixed)
-        for topic in (f"{user}-{client}" for user in USERS for client in CLIENTS):
-            admin(TOPICS, "--create", "--topic", topic)
+        client = AdminClient({
+            "bootstrap.servers": self.node.bootstrap("CLEAR"), "broker.address.family": "v4",
+            "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "PLAIN",
+            "sasl.username": "admin", "sasl.password": self.realm.passwords["admin"]})
+        topics = [NewTopic(f"{user}-{name}", 1) for user in USERS for name in CLIENTS]
+        for created in client.create_topics(topics).values():
+            created.result()
 
     def login(self, client, login, is_refused=False):
         """The offset of the record that was read back."""
