@@ -27,6 +27,7 @@ ALSO_KILLED = ("broker", "client", "broker", "broker and client")
 WORDS = [f"{number}-{'x' * 1_000}" for number in range(50)]  # a changelog of several segments
 LINES, LINE_WORDS, PAUSE_S = 60, 5, 0.05
 LIFE = 1_000, 2_000  # counts until it is killed: two lives fill a segment
+BACKLOG = 2_000  # words that wait to be counted; a slow start must not pile up more
 LATE_S = 1
 PATIENCE_S = 50
 START_S = 60  # on top of that, for a JVM to start and join on a busy machine
@@ -74,7 +75,8 @@ class WordCount:
         while (ends := self.ends()) < wanted:
             if (status := self.process.poll()) is not None or time.monotonic() > deadline:
                 raise AssertionError(f"{ends} counts instead of {wanted}; exit status {status}")
-            self.write()
+            if self.written.total() < ends + BACKLOG:
+                self.write()
             time.sleep(PAUSE_S)
 
     def is_compacted(self):
