@@ -86,11 +86,9 @@ def console_producer_writes(tools, topic, path):
             "--request-timeout-ms", "30000"), BULK_S, stdin=lines)
 
 
-@pytest.mark.parametrize("megabytes", [20, pytest.param(300, marks=pytest.mark.soak)])
 @pytest.mark.parametrize("write", [kcat_writes, console_producer_writes])
-def test_corpus(tools, helper, topic, write, megabytes, tmp_path):
+def test_corpus(tools, helper, topic, write, path):
     """A real text, a line a record, from a file through console tools back to the same bytes."""
-    path = corpus_file(tmp_path, megabytes)
     make(helper, topic)
     write(tools, topic, path)
     with open(path, "rb") as text:
@@ -108,9 +106,10 @@ def test_corpus(tools, helper, topic, write, megabytes, tmp_path):
         expect(process.returncode, 0, f"exit status of {reader[0]}")
 
 
-def corpus_file(directory, megabytes):
-    """The source of the Go toolchain, again and again up to the size."""
-    path, left = directory / "corpus.txt", megabytes * 1_000_000
+@pytest.fixture(scope="module", params=[20, pytest.param(300, marks=pytest.mark.soak)])
+def path(request, tmp_path_factory):
+    """The source of the Go toolchain, again and again up to so many megabytes."""
+    path, left = tmp_path_factory.mktemp("corpus") / "text", request.param * 1_000_000
     with open(path, "wb") as out:
         for line in source_lines():
             if left <= 0:
