@@ -107,8 +107,10 @@ class Stack:
         command = self.command("--progress=quiet", "up", "--wait", f"--wait-timeout={DEADLINE}")
         with subprocess.Popen([*command, *arguments]) as process:
             while process.poll() is None:
-                for name in podman.run("ps", "--quiet", check=False).split():
-                    podman.run("healthcheck", "run", name, check=False)
+                listed = podman.run("ps", "--format={{.ID}} {{.Status}}", check=False)
+                for line in listed.splitlines():
+                    if "(healthy)" not in line:
+                        podman.run("healthcheck", "run", line.partition(" ")[0], check=False)
                 time.sleep(0.5)
         assert process.returncode == 0, f"exit code {process.returncode}"
 
