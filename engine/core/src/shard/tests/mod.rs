@@ -110,6 +110,9 @@ struct World {
     now: Now,
     disk: Disk,
     tickets: u64,
+    turns: usize,
+    /// A check of the invariants visits every partition, so a wide shard gets fewer.
+    turns_per_check: usize,
     /// Effects that have not ended.
     open: Vec<(EffectId, Act)>,
     /// Jobs that have not run.
@@ -140,6 +143,8 @@ impl World {
 
     fn on(disk: Disk, setup: ShardSetup) -> World {
         let mut world = World {
+            turns: 0,
+            turns_per_check: 1 + setup.partitions.len() / 64,
             shard: Shard::new(setup),
             fx: Effects::default(),
             now: Now { instant: Instant(1), wall: Timestamp(0) },
@@ -178,7 +183,10 @@ impl World {
         loop {
             self.grant_loan();
             self.shard.end_of_turn(self.now, &mut self.fx);
-            self.shard.check();
+            self.turns += 1;
+            if self.turns.is_multiple_of(self.turns_per_check) {
+                self.shard.check();
+            }
             self.take_effects();
             let ended = self.end_acts();
             if ended.is_empty() {
