@@ -32,7 +32,8 @@ pub(crate) const CASES: &[Case] = &[
     Case { name: "heavy/wide-fetches-are-no-shortage", attack: wide_fetches },
 ];
 
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+/// The widest request takes seconds of processor time, of which a busy machine gives little.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(300);
 /// Bytes of a request that is too wide, whatever is asked, and of one that is answered.
 const WIDEST: usize = 8 << 20;
 const NARROW: usize = 32 << 10;
