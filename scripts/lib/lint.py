@@ -1,6 +1,7 @@
 """Runs the linters on new files. scripts/lint installs them and calls this."""
 
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -94,6 +95,9 @@ def rustfmt(files: list[str]) -> str:
 
 
 def clippy(files: list[str]) -> str:
+    # scripts/test compiles with clippy, and passes on what Cargo printed.
+    if messages := os.environ.get("CLIPPY_MESSAGES"):
+        return findings_in(Path(messages).read_text(), files)
     return clippy_of(["--workspace"], files)
 
 
@@ -106,13 +110,17 @@ def clippy_of(packages: list[str], files: list[str]) -> str:
     # Lints are capped so that a denied lint in an exempt file does not stop the run.
     flags = ["--quiet", "--all-targets", "--message-format=json", "--", "--cap-lints=warn"]
     done = run("cargo", "clippy", *packages, *flags)
+    return findings_in(done.stdout, files) + (done.stderr if done.returncode != 0 else "")
+
+
+def findings_in(messages: str, files: list[str]) -> str:
     findings = set()
-    for line in done.stdout.splitlines():
+    for line in messages.splitlines():
         if message := json.loads(line).get("message"):
             paths = {span["file_name"] for span in message["spans"] if span["is_primary"]}
             if message["level"] == "error" or not paths.isdisjoint(files):
                 findings.add(message["rendered"])
-    return "".join(sorted(findings)) + (done.stderr if done.returncode != 0 else "")
+    return "".join(sorted(findings))
 
 
 def ruff(files: list[str]) -> str:

@@ -1,5 +1,9 @@
-"""Helm and the programs of Kubernetes, from conda-forge."""
+"""Helm and the programs of Kubernetes, from conda-forge.
 
+`scripts/python -m tests.kubernetes.tools` installs Helm beforehand.
+"""
+
+import contextlib
 import functools
 import shutil
 from pathlib import Path
@@ -38,3 +42,9 @@ def kubernetes(version):
 
 def minio():
     return Installer(ROOT / "tests/clients/.cache/stack").conda("minio-server") / "bin/minio"
+
+
+if __name__ == "__main__":
+    # The tests say why they are skipped.
+    with contextlib.suppress(Unsupported):
+        helm()
