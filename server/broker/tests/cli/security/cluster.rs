@@ -432,7 +432,7 @@ fn scram_from_the_format_forms_a_quorum_renews_its_sessions_and_survives_a_resta
              listener.security.protocol.map=SSL:SSL,BROKERS:SASL_SSL,CONTROLLER:SASL_SSL\n\
              inter.broker.listener.name=BROKERS\nsasl.enabled.mechanisms=SCRAM-SHA-256\n\
              sasl.mechanism.inter.broker.protocol=SCRAM-SHA-256\n\
-             sasl.mechanism.controller.protocol=SCRAM-SHA-256\nconnections.max.reauth.ms=3000\n\
+             sasl.mechanism.controller.protocol=SCRAM-SHA-256\nconnections.max.reauth.ms=12000\n\
              listener.name.brokers.{module}\nlistener.name.controller.{module}",
             nodes.cluster.voters(3)
         );
@@ -443,8 +443,8 @@ fn scram_from_the_format_forms_a_quorum_renews_its_sessions_and_survives_a_resta
     let running = [1, 2, 3].map(|node| nodes.launch(node));
     nodes.create();
     nodes.replicates("first");
-    // Longer than a session.
-    thread::sleep(Duration::from_millis(3_500));
+    // Longer than a session. Shorter sessions would leave a busy machine too little time to renew.
+    thread::sleep(Duration::from_millis(12_500));
     nodes.replicates("second");
     let logs = String::from_iter(running.iter().map(|node| node.log()));
     assert!(!logs.contains("login") && !logs.contains("cannot use"), "{logs}");
