@@ -58,15 +58,16 @@ REQUESTS = [
     ("AddRaftVoter", "", FOREIGN),
     ("RemoveRaftVoter", "", FOREIGN),
     ("DescribeCluster", "", dict(EndpointType=2, IncludeClusterAuthorizedOperations=True)),
-    ("Envelope", "client without rights: ", envelope("none")),
-    ("Envelope", "client with rights: ", envelope("all")),
 ]
 
 
 def scenarios() -> Iterator[tuple[Any, ...]]:
-    replaced = LOGIN | {api for api, _, _ in REQUESTS}
+    # Encoding needs Kafka's jar, which may not be installed yet when pytest imports this module.
+    requests = [*REQUESTS, ("Envelope", "client without rights: ", envelope("none")),
+                ("Envelope", "client with rights: ", envelope("all"))]
+    replaced = LOGIN | {api for api, _, _ in requests}
     yield from (scenario for scenario in SCENARIOS if scenario[0] not in replaced)
-    for api, label, fields in REQUESTS:
+    for api, label, fields in requests:
         yield api, label, range(100), lambda _, fields=fields: fields, ONE_KIND
 
 
