@@ -1,10 +1,8 @@
 """Kafka's tools, a mirror and an earlier release meet a tiered topic."""
 
-
-
 from .. import upgrading
 from ..admin import require, until
-from ..commands import corelog
+from ..commands import corelog, expect_refusal
 from ..mirroring.mirror import Mirror
 from ..mirroring.sites import open_source
 from ..nodes import CorelogNode
@@ -90,9 +88,9 @@ def test_earlier_release(stage: Stage) -> None:
     upgrading.restart(stage, old, upgrading.built(EARLIER))
     history.write()
     enable = "config set topic upgraded remote.storage.enable=true"
-    upgrading.expect_refusal(stage, enable, "pgrade")
+    expect_refusal(stage, enable, "pgrade")
     old.stop()
-    upgrading.expect_refusal(stage, enable, "pgrade")
+    expect_refusal(stage, enable, "pgrade")
     old.settings = own
     upgrading.restart(stage, old, stage.cluster.binary)
     history.offload()
