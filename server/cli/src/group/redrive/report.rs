@@ -51,8 +51,8 @@ impl Reason {
             }
             Reason::Refused => "the topic refuses the record",
             Reason::Uncertain => {
-                "an earlier letter names the same record, and the progress does not show whether \
-                 that letter was sent; use --letters only if the job is missing"
+                "the job has an earlier letter too, which a previous redrive may have sent; look \
+                 for the job in its topic, and send it with --letters only if it is missing"
             }
         }
     }
