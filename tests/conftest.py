@@ -52,6 +52,16 @@ def pytest_configure(config):
     signal.signal(signal.SIGTERM, signal.default_int_handler)
 
 
+def pytest_unconfigure(config):
+    """Prints the closing line that scripts/lib/parts reads."""
+    terminal = config.pluginmanager.get_plugin("terminalreporter")
+    if terminal and not hasattr(config, "workerinput"):
+        passed, failed, errors, skipped = (
+            len(terminal.stats.get(name, ())) for name in ("passed", "failed", "error", "skipped"))
+        if passed or failed or errors or skipped:
+            terminal.write_line(f"{passed} passed, {failed + errors} failed, {skipped} skipped")
+
+
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call():
     """Skips a test that a client or this machine cannot run."""
