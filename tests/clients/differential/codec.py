@@ -4,13 +4,14 @@ import dataclasses
 import functools
 import io
 import json
-import pathlib
 import re
 import struct
 import uuid
 import zipfile
 
-JARS = pathlib.Path(__file__).resolve().parent.parent / ".cache/reference-jars"
+from tests.cluster import CACHE, install
+
+JARS = CACHE / "reference-jars"
 NUMBERS = {"bool": ">?", "int8": ">b", "int16": ">h", "uint16": ">H", "int32": ">i", "int64": ">q",
            "float64": ">d"}
 NO_ID = uuid.UUID(int=0)
@@ -35,6 +36,8 @@ class Field:
 
 @functools.cache
 def schemas():
+    if not JARS.with_suffix(".stamp").exists():
+        install(JARS.name)
     with zipfile.ZipFile(next(JARS.glob("kafka-clients-*.jar"))) as jar:
         texts = [jar.read(name).decode() for name in jar.namelist()
                  if name.endswith(("Request.json", "Response.json"))]
