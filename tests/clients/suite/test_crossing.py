@@ -32,7 +32,7 @@ def certified(writer):
 
 
 @pytest.fixture(scope="module")
-def writers():
+def writers(clients):
     """For each codec the clients that have appended to its partition, in their order."""
     return {}
 
