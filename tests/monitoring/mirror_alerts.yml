@@ -1,4 +1,5 @@
-# Unit tests of the alerts about mirrors, for `promtool test rules`. Run by check.py.
+# Unit tests of the alerts about mirrors, for `promtool test rules`.
+# test_single_node.py runs them.
 rule_files: [alerts.yml]
 evaluation_interval: 1m
 tests:

@@ -8,7 +8,7 @@ from tests.clients.python.protocol import KafkaFailure
 AT_ONCE = 10
 BUSY_AT_ONCE = 4  # of tests that compute more than they wait
 
-checks_timings = False  # set by `run --timings`
+checks_timings = False  # set by the option `--timings`
 
 
 def side_by_side(bodies, at_once=AT_ONCE):

@@ -1,7 +1,7 @@
 """Provokes findings of `corelog cluster status`, and does what their remedies say.
 
-After each test the finding must be gone, and the clients must work. outages.py has the faults that
-stop the clients for long.
+After each test the finding must be gone, and the clients must work. test_outages.py has the faults
+that stop the clients for long.
 """
 
 import contextlib

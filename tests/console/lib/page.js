@@ -107,7 +107,7 @@ export async function audit(page) {
   assert.ok(findings.length === 0, `${page.url()}: ${findings.join("\n")}`);
 }
 
-/** Saves NAME.png if the runner has `--screenshots`. */
+/** Saves NAME.png if pytest has `--screenshots`. */
 export async function screenshot(page, name, { fullPage = true } = {}) {
   if (!options.screenshots) return;
   await page.screenshot({ path: join(options.screenshots, `${name}.png`), fullPage });
