@@ -23,7 +23,6 @@ DENY_RANGE = "acl add --principal * --deny --host 192.0.2.0/24 --topic * --opera
 UNPRUNED = QUEUE_SETTINGS | {"share.coordinator.state.topic.prune.interval.ms": 24 * 3600 * 1000}
 
 
-
 def from_commits(name: str, *commits: str, kind: type[Stage] = Stage,
                  **arguments: Any) -> pytest.MarkDecorator:
     arguments |= ARRANGEMENTS["combined"] | {"is_isolated": False}
