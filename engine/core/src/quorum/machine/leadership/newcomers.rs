@@ -49,7 +49,10 @@ impl Newcomers {
 }
 
 fn depends_on_brokers(request: &Request) -> bool {
-    let Request::Admin(Command::CreateTopics(command)) = request else { return false };
+    let (Request::Admin(command) | Request::AdminWithFeatures(command, _)) = request else {
+        return false;
+    };
+    let Command::CreateTopics(command) = command else { return false };
     let is_open = |topic: &NewTopic| topic.replication_factor == -1 && topic.assignments.is_empty();
     command.defaults.replication_factor.is_none() && command.topics.iter().any(is_open)
 }

@@ -52,6 +52,22 @@ fn a_new_topic_waits_for_the_first_brokers() {
     }
 }
 
+/// A request for a mirrored or tiered topic comes with the features of the voters.
+#[test]
+fn a_new_topic_waits_for_the_first_brokers_also_with_reports_of_features() {
+    let mut rig = Rig::active(unset());
+    rig.join(registration(1, 1));
+    let Command::CreateTopics(mut command) = create_topic(1, &[]) else { unreachable!() };
+    command.defaults.replication_factor = None;
+    let call = rig.send(Request::AdminWithFeatures(Command::CreateTopics(command), Vec::new()));
+    rig.run(2_000, &[1]);
+    assert!(rig.is_waiting(call));
+    [2, 3].into_iter().for_each(|id| rig.join(registration(id, 1)));
+    rig.run(10_500, &[1, 2, 3]);
+    assert!(rig.response(call).is_ok());
+    assert_eq!(rig.image().topic("t1").unwrap().replication_factor, 3);
+}
+
 #[test]
 fn an_elr_rests_on_the_default_minimum_only_if_every_replica_applies_it() {
     // The broker that does not, the replicas, and the ELR once broker 1 is alone in the ISR.
