@@ -3,6 +3,7 @@
 use corelog_core::metadata::image::{KRAFT_VERSION, METADATA_VERSION};
 use corelog_core::metadata::registration::cluster_features;
 use corelog_core::quorum::admin::controller_features;
+use corelog_core::settings::cluster::CORELOG_VERSION;
 use corelog_daemon::shell_word;
 
 use super::facts::{Cause, Facts, Gap, Group, KAFKA_4, ROLES, release};
@@ -15,7 +16,9 @@ const MIGRATES: &str = "zookeeper.metadata.migration.enable";
 pub(super) fn judge(facts: &Facts) -> Vec<Finding> {
     let mut found = Vec::from_iter(facts.gaps.iter().map(gap));
     found.extend(mode(facts));
-    found.extend(facts.features.iter().filter_map(|(name, level)| feature(facts, name, *level)));
+    // Only Corelog's controllers finalize its own feature.
+    let levels = facts.features.iter().filter(|(name, _)| *name != CORELOG_VERSION);
+    found.extend(levels.filter_map(|(name, level)| feature(facts, name, *level)));
     found.extend(facts.groups.iter().filter_map(group));
     for topic in &facts.offline {
         let message = "a partition has no leader, so it cannot be moved";

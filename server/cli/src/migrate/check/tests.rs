@@ -66,6 +66,7 @@ type Expected = Option<(Impact, &'static str)>;
 const CASES: &[(&str, &str, Expected)] = &[
     ("feature", "group.version=1 share.version=0 new.version=0", None),
     ("feature", "share.version=2 streams.version=1", None),
+    ("feature", "corelog.version=5", None),
     ("feature", "share.version=3", Some((StopsBrokers, "feature"))),
     ("feature", "new.version=1", Some((StopsBrokers, "feature"))),
     ("feature", "metadata.version=6", Some((StopsBrokers, "metadata_version"))),
