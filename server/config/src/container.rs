@@ -100,7 +100,8 @@ pub(super) fn unread_files(environment: &Environment) -> Vec<Problem> {
     let own = own.map(|directory| format!("{directory}/server.properties"));
     let problem = |path: &str| {
         let fault = "this mounted file would not be read".to_owned();
-        let remedy = "name it in CORELOG_CONFIG, or remove the mount";
+        let remedy = "remove the mount, or name it in CORELOG_CONFIG; a node that has data then \
+                      also needs their directory in CORELOG_DATA_DIR, or it may start empty";
         let origin = Origin::File { path: path.into(), line: 0 };
         Problem { origin, wrong: Wrong::Unusable { fault, remedy } }
     };

@@ -104,7 +104,9 @@ fn an_unread_file_stops_a_node_with_data() {
     let data = with_data("unread-file");
     let words = format!("container.defaults=true KAFKA_MOUNTED_CONF_DIR={}", data.0);
     data.write("server.properties", "num.partitions=3");
-    assert!(check::report(&node(&data.0, &words)).contains("name it in CORELOG_CONFIG"));
+    let report = check::report(&node(&data.0, &words));
+    assert!(report.contains("name it in CORELOG_CONFIG"), "{report}");
+    assert!(report.contains("CORELOG_DATA_DIR"), "{report}");
 }
 
 /// `unsigning.pem` there has a key usage without digitalSignature, which 0.2.0 accepted.
