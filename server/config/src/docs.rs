@@ -43,10 +43,11 @@ like lines of a `server.properties`, and `corelog config check` shows which ones
 clients and from Kubernetes are ignored, also with `--strict`.
 Beside a `KAFKA_*` setting of a broker, `CLUSTER_ID` is `cluster.id` and `KAFKA_LOG4J_ROOT_LOGLEVEL`
 is `log.level`. If no source sets `listeners`, those in `KAFKA_ADVERTISED_LISTENERS` are opened on
-every address. Three kinds of variables are ignored with a warning: an empty one whose setting needs
-a value; a setting that clients have too (`KAFKA_COMPRESSION_TYPE`), if `KAFKA_BOOTSTRAP_SERVERS` or
-`KAFKA_BROKERS` is set and no setting of brokers alone; and `KAFKA_LOG_DIRS` without Corelog's data,
-if the directory that it would replace has some.
+every address. Two kinds of variables are ignored with a warning: an empty one whose setting needs
+a value; and a setting that clients have too (`KAFKA_COMPRESSION_TYPE`), if
+`KAFKA_BOOTSTRAP_SERVERS` or `KAFKA_BROKERS` is set and no setting of brokers alone. The node does
+not start if `KAFKA_LOG_DIRS` or `KAFKA_LOG_DIR` names a directory without Corelog's data, and the
+directory that it would replace has some.
 
 As in Apache's and Confluent's images, `KAFKA_SSL_KEYSTORE_FILENAME` and
 `KAFKA_SSL_TRUSTSTORE_FILENAME` name stores in `/etc/kafka/secrets`, and
