@@ -135,13 +135,15 @@ impl Partitions {
     }
 
     /// Makes up for a deletion that a leader has missed, if it has damage in the deleted records.
-    /// No repair brings those back, and an election of that follower would delete them as well.
+    /// No repair brings those back, and an election of a follower would delete them as well.
+    /// The sound records after the damage stay, since a follower may have a shorter retention.
     pub(crate) fn delete_damage_that_followers_deleted(&mut self, slot: LogSlot) {
         let leader = self.all.get_mut(&slot).and_then(|one| one.replica.leader_mut());
-        let Some(start) = leader.and_then(|leader| leader.highest_start_in_isr()) else { return };
-        let first = self.storage.log(slot).ok().and_then(|log| log.damage().next());
-        if first.is_some_and(|damage| damage.from < start) {
-            self.adopt_log_start(slot, start);
+        let Some(start) = leader.and_then(|leader| leader.lowest_start_in_isr()) else { return };
+        let Ok(log) = self.storage.log(slot) else { return };
+        let deleted = log.damage().filter(|damage| damage.from < start);
+        if let Some(until) = deleted.map(|damage| damage.until).max() {
+            self.adopt_log_start(slot, start.min(until));
         }
     }
 

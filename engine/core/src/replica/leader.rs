@@ -288,10 +288,10 @@ impl Leader {
         starts.fold(view.start, Offset::min)
     }
 
-    /// The highest log start offset that a follower in the ISR has reported.
-    pub(crate) fn highest_start_in_isr(&self) -> Option<Offset> {
+    /// The offset below which every follower in the ISR has deleted its records.
+    pub(crate) fn lowest_start_in_isr(&self) -> Option<Offset> {
         let in_sync = self.followers.iter().filter(|follower| follower.is_in_isr);
-        in_sync.filter_map(|follower| Some(follower.fetch()?.log_start)).max()
+        in_sync.map(|one| one.fetch().map_or(Offset::ZERO, |fetch| fetch.log_start)).min()
     }
 
     /// Proposes to add a follower that has just fetched, if it has every committed record.

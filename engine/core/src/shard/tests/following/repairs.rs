@@ -255,10 +255,11 @@ fn a_follower_that_waits_for_a_repair_learns_that_the_leader_has_deleted_the_dam
 }
 
 #[test]
-fn a_leader_deletes_damaged_records_that_a_follower_in_sync_has_deleted() {
+fn a_leader_deletes_damaged_records_that_its_followers_in_sync_have_deleted() {
     // The ISR, the follower's log start offset, and the leader's in the end.
     for (name, isr, theirs, ours) in [
-        ("deleted on the follower", &[2, 1][..], 5, 5),
+        ("deleted on the follower", &[2, 1][..], 4, 4),
+        ("sound records are deleted there too", &[2, 1], 6, 4),
         ("only earlier records are deleted", &[2, 1], 3, 0),
         ("a follower that may have another history", &[1], 5, 0),
     ] {
