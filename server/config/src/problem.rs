@@ -212,9 +212,10 @@ impl Wrong {
             Wrong::Encoding(_) => "save it as UTF-8".to_owned(),
             Wrong::Format(_) => "write one setting a line, as in num.partitions = 3".to_owned(),
             Wrong::NeedsQuotes(key) => format!("put the name in quotes: \"{key}\" = ..."),
-            Wrong::NotExpanded(path) => {
-                format!("write the full path, or `./{path}` for a directory of that name")
-            }
+            Wrong::NotExpanded(path) => format!(
+                "write `./{path}` if a directory of that very name exists, since it may hold the \
+                 node's data; otherwise write the full path"
+            ),
             Wrong::Unresolved { .. } => "provide it, or write the value itself".to_owned(),
             Wrong::Syntax(_) => "correct the line".to_owned(),
             Wrong::NotAPair(_) => "write it as in --set num.partitions=3".to_owned(),

@@ -103,7 +103,7 @@ fn a_tilde_does_not_hide_a_directory_of_that_name() {
     let directory = Directory::new();
     fs::write(directory.0.join("c.toml"), "data.dir = '~/old'").expect("writable");
     fs::create_dir_all(directory.0.join("~/old")).expect("writable");
-    refused(&run(start(&directory, "c.toml"), b""), 2, &["or `./~/old` for a directory"]);
+    refused(&run(start(&directory, "c.toml"), b""), 2, &["write `./~/old` if a directory"]);
 }
 
 #[test]
