@@ -36,7 +36,7 @@ const ALIASES: [(&str, &str); 3] = [
 /// A name and a password.
 type User = (String, Secret);
 
-/// Whether a value is from a variable of this image. Earlier releases did not read those.
+/// Whether a value is from a variable of this image.
 pub(super) fn is_origin(origin: &Origin) -> bool {
     matches!(origin, Origin::Environment(name) if name.starts_with(PREFIX) || name == CONTROLLERS)
 }

@@ -74,7 +74,7 @@ impl ClaimRules {
         let expiry_ms = self.check_times(claims, now_ms / 1000).map_err(fault)?;
         let mut seen = BTreeSet::new();
         let scope = &claims[&self.scope_claim];
-        // Providers write an empty text for a client without scopes. Release 0.2.0 accepts that.
+        // Providers write an empty text for a client without scopes.
         if scope.as_str() != Some("")
             && !items(scope).iter().all(|scope| name(scope).is_some_and(|scope| seen.insert(scope)))
         {
