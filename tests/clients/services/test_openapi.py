@@ -31,6 +31,7 @@ def explore(node, service, **known):
     command += ["run", f"{node.web(service).url}/openapi.json", "--seed", SEED]
     command += ["--max-examples", EXAMPLES] if EXAMPLES else QUICK
     variables = os.environ | known | {"PASSWORD": PASSWORDS["admin"], "NO_PROXY": "127.0.0.1"}
+    variables["SCHEMATHESIS_HOOKS"] = str(HERE / "openapi/hooks.py")
     status = subprocess.run(command, cwd=node.site.directory, env=variables).returncode
     expect(status, 0, f"the status of Schemathesis with the seed {SEED}")
     expect(node.child(), child, "the process of the services")
