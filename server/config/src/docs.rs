@@ -29,39 +29,54 @@ Stronger sources come later:
 
 In TOML, `\"num.partitions\" = 3`, `num.partitions = 3` and `partitions = 3` under `[num]` are the
 same. Sizes and times are numbers in the unit of the setting, or text with a suffix: `\"64MiB\"`,
-`\"7d\"`. Over the protocol numbers are digits, as in Kafka. The broker does not start with a
-setting that it does not know or a value that is not allowed, and says all that is wrong at once;
-`corelog config check` says it beforehand. Only in a `server.properties` a name that nobody knows is
-a warning, as in Kafka, and with `--strict` refused there, too.
+`\"7d\"`. Over the protocol numbers are digits, as in Kafka.
+
+The broker does not start with a setting that it does not know, or with a value that is not
+allowed. It reports all such faults at once, and `corelog config check` reports them beforehand. In
+a `server.properties`, an unknown name is only a warning, as in Kafka, unless you give `--strict`.
 
 A file is UTF-8; a `.properties` file may also be Latin-1. UTF-16, JSON, XML and nested YAML are
 refused. A file named neither `.toml` nor `.properties` is read as TOML if it parses as TOML, or has
 a table or a value in quotes; otherwise as properties. A leading `~` in a path is `$HOME`.
 
-In a `KAFKA_*` name, `_` is a dot, `__` an underscore and `___` a hyphen. The variables are read
-like lines of a `server.properties`, and `corelog config check` shows which ones count. Those for
-clients and from Kubernetes are ignored, also with `--strict`.
-Beside a `KAFKA_*` setting of a broker, `CLUSTER_ID` is `cluster.id` and `KAFKA_LOG4J_ROOT_LOGLEVEL`
-is `log.level`. If no source sets `listeners`, those in `KAFKA_ADVERTISED_LISTENERS` are opened on
-every address. Two kinds of variables are ignored with a warning: an empty one whose setting needs
-a value; and a setting that clients have too (`KAFKA_COMPRESSION_TYPE`), if
-`KAFKA_BOOTSTRAP_SERVERS` or `KAFKA_BROKERS` is set and no setting of brokers alone. The node does
-not start if `KAFKA_LOG_DIRS` or `KAFKA_LOG_DIR` names a directory without Corelog's data, and the
-directory that it would replace has some.
+### Variables in containers
+
+In a `KAFKA_*` name, `_` stands for a dot, `__` for an underscore and `___` for a hyphen. The
+variables are read like the lines of a `server.properties`, and `corelog config check` shows which
+ones are used. Variables that are meant for clients, or that Kubernetes adds, are ignored, even with
+`--strict`.
+
+If a `KAFKA_*` variable sets a broker setting, two more variables are read: `CLUSTER_ID` sets
+`cluster.id`, and `KAFKA_LOG4J_ROOT_LOGLEVEL` sets `log.level`. If no source sets `listeners`, the
+listeners in `KAFKA_ADVERTISED_LISTENERS` are opened on every address.
+
+An empty variable is ignored with a warning if its setting needs a value. So is a setting that
+clients have too, such as `KAFKA_COMPRESSION_TYPE`, in an environment that looks like a client's:
+one that has `KAFKA_BOOTSTRAP_SERVERS` or `KAFKA_BROKERS`, and no setting that only brokers have.
+
+The node does not start if `KAFKA_LOG_DIRS` or `KAFKA_LOG_DIR` names a directory without Corelog's
+data, while the directory that it would replace has data.
 
 As in Apache's and Confluent's images, `KAFKA_SSL_KEYSTORE_FILENAME` and
 `KAFKA_SSL_TRUSTSTORE_FILENAME` name stores in `/etc/kafka/secrets`, and
 `KAFKA_SSL_KEYSTORE_CREDENTIALS`, `KAFKA_SSL_KEY_CREDENTIALS` and `KAFKA_SSL_TRUSTSTORE_CREDENTIALS`
-name files there that hold the passwords. Bitnami's `KAFKA_CFG_X` is read as `KAFKA_X`. If both are
-set, `KAFKA_X` counts, and the two must agree on listeners, controllers and security. With roles or
-listeners in Bitnami's variables, internal topics have one replica by default, as in that image.
+name files there that hold the passwords.
+
+Bitnami's `KAFKA_CFG_X` is read as `KAFKA_X`. If both are set, `KAFKA_X` is used, and the two must
+agree on listeners, controllers and security. If Bitnami's variables set roles or listeners,
+internal topics have one replica by default, as in that image.
 The images' [other variables](#variables-of-kafkas-images) and [JVM options](#jvm-options) are
 listed below.
 
-A `server.properties` may have `config.providers`: variables of Kafka's providers for the
-environment, for files and for directories are filled in. One that cannot be is refused, unless its
-setting is ignored anyway. Errors never show a provider's value, and a security setting that has one
-is described like a password. Variables in values that are set over the protocol are plain text.
+### Config providers
+
+A `server.properties` may set `config.providers`. Corelog fills in the variables of Kafka's
+providers for the environment, for files and for directories. A variable that cannot be filled in
+stops the start, unless its setting is ignored anyway. Errors never show a provider's value, and a
+security setting that has such a value is described like a password. In a value that is set over
+the protocol, a variable is plain text.
+
+### Settings of one listener
 
 A listener overrides the settings under [TLS](#tls) and [SASL](#sasl) with its name in lower case:
 `listener.name.internal.ssl.keystore.location`, or for one mechanism
@@ -70,6 +85,8 @@ and `corelog config check` read the keys that they name. Passwords and keys are 
 `--set` refuses them, since other users can read a command line. A Java class that is not built in,
 or any other fault in these settings, prevents the start of a node that has an authorizer or a
 secured listener; on other nodes it is a warning. An unknown authorizer always prevents it.
+
+### Changes while a broker runs
 
 A broker setting is read at the start, unless it is marked *live*. Those are Kafka's dynamic
 configs: `kafka-configs.sh --alter --entity-type brokers` sets them with `--entity-default` or
