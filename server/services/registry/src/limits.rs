@@ -1,4 +1,5 @@
-//! The registry's own limits (docs/reference/limits.md). Those of a schema are in `corelog_schema`.
+//! The registry's own limits (docs/reference/service-limits.md). Those of a schema are in
+//! `corelog_schema`.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The limits that all formats share (docs/reference/limits.md).
+//! The limits that all formats share (docs/reference/service-limits.md).
 
 use crate::schema::{Reference, SchemaError};
 

@@ -1,5 +1,5 @@
-//! Protobuf's own limits (docs/reference/limits.md). They bound what prost-reflect allocates and
-//! computes, since that crate does not count.
+//! Protobuf's own limits (docs/reference/service-limits.md). They bound what prost-reflect
+//! allocates and computes, since that crate does not count.
 
 use crate::schema::SchemaError;
 
