@@ -1,7 +1,7 @@
 //! Checks, before any directory is opened, that the directories, the settings and the controllers
 //! agree on the cluster.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -36,7 +36,7 @@ pub(crate) fn prepare(
     let directories = check_roles(settings)?;
     let Some(cluster) = &settings.limits.cluster else { return Ok(()) };
     let known = settings.cluster_id.as_ref().or(directories.first().map(|one| &one.cluster_id));
-    let Some((controller, id)) = ask_controllers(cluster, known.is_some(), stop, security)? else {
+    let Some((controller, id)) = ask_controllers(cluster, known.cloned(), stop, security)? else {
         settings.cluster_id = known.cloned();
         return Ok(());
     };
@@ -63,7 +63,7 @@ pub(crate) fn prepare(
 /// if a controller withholds an id that this broker knows.
 fn ask_controllers(
     cluster: &ClusterSettings,
-    is_known: bool,
+    known: Option<String>,
     stop: &Stop,
     security: &ClientSecurity,
 ) -> Result<Found, Refusal> {
@@ -87,7 +87,7 @@ fn ask_controllers(
             }
         });
     }
-    let (mut inquiry, mut has_warned) = (Inquiry::new(cluster, is_known), false);
+    let (mut inquiry, mut has_warned) = (Inquiry::new(cluster, known), false);
     while !stop.is_requested() {
         let probed = probes.recv_timeout(STOP_CHECK).ok();
         if let Some(result) = inquiry.step(probed, started.elapsed()) {
@@ -104,22 +104,35 @@ fn ask_controllers(
 
 /// The wait for a cluster id.
 struct Inquiry {
-    /// Whether the broker knows an id already.
-    is_known: bool,
+    /// The id that the broker has already.
+    known: Option<String>,
+    /// The controllers that have another id.
+    foreign: BTreeSet<Address>,
     limit: Duration,
     /// The last failure of each controller.
     failures: BTreeMap<Address, String>,
 }
 
 impl Inquiry {
-    fn new(cluster: &ClusterSettings, is_known: bool) -> Inquiry {
+    fn new(cluster: &ClusterSettings, known: Option<String>) -> Inquiry {
         let silent = |address: &Address| (address.clone(), format!("{address} has not answered"));
         let limit = Duration::from_millis(cluster.registration_timeout_ms);
-        Inquiry { is_known, limit, failures: cluster.controllers.iter().map(silent).collect() }
+        let failures = cluster.controllers.iter().map(silent).collect();
+        Inquiry { known, foreign: BTreeSet::new(), limit, failures }
     }
 
     fn causes(&self) -> String {
         self.failures.values().cloned().collect::<Vec<_>>().join(", ")
+    }
+
+    /// Whether a controller's id ends the wait. One stray node must not stop the brokers, so an id
+    /// other than the known one does that only when no controller can have the known one.
+    fn is_final(&mut self, address: &Address, id: &str) -> bool {
+        let Some(ours) = self.known.as_ref().filter(|ours| *ours != id) else { return true };
+        let why = format!("{address} belongs to cluster {id}, not to {ours}");
+        self.failures.insert(address.clone(), why);
+        self.foreign.insert(address.clone());
+        self.foreign.len() == self.failures.len()
     }
 
     /// The result, once the wait is over.
@@ -129,9 +142,12 @@ impl Inquiry {
         waited: Duration,
     ) -> Option<Result<Found, Refusal>> {
         let election = ELECTION.min(self.limit / 2);
-        match (probed, self.is_known) {
+        let is_known = self.known.is_some();
+        match (probed, is_known) {
             (Some((address, Probe::Described(it))), _) => {
-                return Some(Ok(Some((address, it.cluster_id))));
+                if self.is_final(&address, &it.cluster_id) {
+                    return Some(Ok(Some((address, it.cluster_id))));
+                }
             }
             (Some((_, Probe::Withheld(_))), true) => return Some(Ok(None)),
             (Some((_, Probe::Early(_))), true) if waited >= election => return Some(Ok(None)),
@@ -150,7 +166,7 @@ impl Inquiry {
             (None, _) => {}
         }
         (waited >= self.limit).then(|| {
-            let single = if self.is_known { String::new() } else { format!("; {AS_SINGLE_NODE}") };
+            let single = if is_known { String::new() } else { format!("; {AS_SINGLE_NODE}") };
             Err(Refusal::new(
                 format!("no controller has answered within {:?}: {}", self.limit, self.causes()),
                 format!(
@@ -207,7 +223,8 @@ mod tests {
             quorum_fetch_timeout_ms: 300_000,
             ..ClusterSettings::new(vec![mock_controller(codes)])
         };
-        Ok(ask_controllers(&cluster, is_known, &Stop::new(), &ClientSecurity::default())?
+        let known = is_known.then(|| "theirs".to_owned());
+        Ok(ask_controllers(&cluster, known, &Stop::new(), &ClientSecurity::default())?
             .map(|(_, id)| id))
     }
 
@@ -227,6 +244,19 @@ mod tests {
     }
 
     #[test]
+    fn another_clusters_id_ends_the_wait_only_if_all_controllers_have_it() {
+        let all = [1, 2].map(|port| Address { host: "c".into(), port });
+        // The id of the second controller.
+        for id in ["ours", "theirs"] {
+            let mut inquiry =
+                Inquiry::new(&ClusterSettings::new(all.to_vec()), Some("ours".into()));
+            assert!(!inquiry.is_final(&all[0], "theirs") && !inquiry.is_final(&all[0], "theirs"));
+            assert!(inquiry.causes().contains("belongs to cluster theirs, not to ours"));
+            assert!(inquiry.is_final(&all[1], id));
+        }
+    }
+
+    #[test]
     fn the_wait_for_an_election_ends_within_the_registration_timeout() {
         let address = Address { host: "c".into(), port: 1 };
         // The timeout, whether the broker knows an id, the end of the wait, and whether it fails.
@@ -236,7 +266,7 @@ mod tests {
                 registration_timeout_ms: limit * 1000,
                 ..ClusterSettings::new(vec![address.clone()])
             };
-            let mut inquiry = Inquiry::new(&cluster, is_known);
+            let mut inquiry = Inquiry::new(&cluster, is_known.then(String::new));
             let early = || Some((address.clone(), Probe::Early("no metadata".to_owned())));
             let mut step =
                 |second| Some((second, inquiry.step(early(), Duration::from_secs(second))?));

@@ -33,7 +33,6 @@ pub(super) struct Quorum {
     announced: Option<(LeaderEpoch, Address)>,
     /// Controllers of another cluster, since the leader's latest response.
     foreign: BTreeSet<Address>,
-    has_had_leader: bool,
     retry: Retry,
 }
 
@@ -51,7 +50,6 @@ impl Quorum {
             next: 0,
             announced: None,
             foreign: BTreeSet::new(),
-            has_had_leader: false,
         }
     }
 
@@ -100,7 +98,6 @@ impl Quorum {
         let advertised = advertised.filter(|one| !self.unreachable.contains(one));
         self.is_confirmed = advertised.as_ref().is_none_or(|advertised| *advertised == from);
         self.leader = Some(advertised.unwrap_or_else(|| from.clone()));
-        self.has_had_leader = true;
         self.foreign.clear();
         if self.retry.succeed() {
             self.announced = None;
@@ -145,11 +142,11 @@ impl Quorum {
         Some(ObserverNotice::NoController { controllers, last: from, failure, ms })
     }
 
-    /// `from` belongs to another cluster. Returns whether that is fatal: one wrong address does not
-    /// stop a broker that has found its cluster at another.
+    /// `from` belongs to another cluster. Returns whether that is fatal, which it is only if all
+    /// controllers do: one stray node must not stop the brokers of a sound majority.
     pub(super) fn on_foreign(&mut self, from: &Address) -> bool {
         self.foreign.insert(from.clone());
-        !self.has_had_leader || self.settings.controllers.iter().all(|c| self.foreign.contains(c))
+        self.settings.controllers.iter().all(|c| self.foreign.contains(c))
     }
 
     fn raise_epoch(&mut self, epoch: LeaderEpoch) -> bool {
@@ -291,9 +288,9 @@ mod tests {
     }
 
     #[test]
-    fn one_foreign_controller_stops_only_a_broker_that_has_no_leader_yet() {
-        assert!(quorum(&[]).on_foreign(&address(1)));
+    fn foreign_controllers_stop_a_broker_only_if_all_are_foreign() {
         let mut quorum = quorum(&[]);
+        assert_eq!([1, 2, 1].map(|port| quorum.on_foreign(&address(port))), [false; 3]);
         reply(&mut quorum, Serves(1, 0, 1), Instant::default());
         assert_eq!([2, 3, 1].map(|port| quorum.on_foreign(&address(port))), [false, false, true]);
     }

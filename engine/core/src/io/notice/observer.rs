@@ -92,7 +92,8 @@ impl ObserverFailure {
     pub fn remedy(&self) -> &'static str {
         match self {
             ObserverFailure::ClusterId(_) => {
-                "check controller.quorum.bootstrap.servers, and cluster.id in meta.properties"
+                "check controller.quorum.bootstrap.servers or controller.quorum.voters, and \
+                 cluster.id in meta.properties"
             }
             ObserverFailure::Unreadable(_) => {
                 "run a Corelog release that supports the cluster's metadata.version"

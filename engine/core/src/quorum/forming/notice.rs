@@ -205,7 +205,8 @@ impl FormingNotice {
             ),
             OtherCluster(asked, theirs, ours) => format!(
                 "{} has the cluster id {theirs:?}, not {ours:?}. Correct the controllers' \
-                 addresses, or format all nodes with one cluster id",
+                 addresses. If they are right, stop the node that is in the wrong cluster, and \
+                 see \"A node has founded a second cluster\" in docs/failures.md",
                 node(asked)
             ),
             OtherQuorum(asked) => format!(

@@ -154,9 +154,12 @@ fn fatal_errors_stop_the_observer() {
         (
             |_, broker| {
                 let refusal = PeerFailure::Refused(PeerError::InconsistentClusterId);
+                broker.respond(Channel::Observer, Err(refusal.clone()));
+                broker.leap(1_000);
+                assert_eq!(broker.status().failure, None, "the other controller may be ours");
                 broker.respond(Channel::Observer, Err(refusal));
             },
-            |failure| *failure == ObserverFailure::ClusterId(address(1)),
+            |failure| *failure == ObserverFailure::ClusterId(address(2)),
         ),
         (
             |controller, _| {
