@@ -318,7 +318,10 @@ impl Loader {
                 let notice = Notice { origin, name, why, detail: Detail::Name };
                 return self.notices.push(misspelt.unwrap_or(notice));
             }
-            Some(Unsupported::Ignored(why)) => Wrong::KafkaOnly { name: name.clone(), why },
+            Some(Unsupported::Ignored(why)) => match security::meant(&name) {
+                None => Wrong::KafkaOnly { name: name.clone(), why },
+                nearest => Wrong::UnknownKey { name: name.clone(), nearest },
+            },
             Some(Unsupported::Refused(why)) if kafka_only::is_policy(&name) => {
                 let wrong = Wrong::Refused { name: name.clone(), why };
                 return self.policies.push((name, Problem { origin, wrong }));

@@ -150,9 +150,14 @@ pub fn stray_line(text: &str) -> Option<usize> {
 
 /// The warning for a name that resembles a security setting: a typing error may open a listener.
 pub(super) fn misspelt(origin: &Origin, name: &str) -> Option<Notice> {
-    let meant = is_alike(name).then(|| nearest(name)).flatten()?;
+    let meant = meant(name)?;
     let why = format!("not a setting of brokers, and ignored as by Kafka; did you mean `{meant}`?");
     Some(Notice::warning(origin.clone(), name, why))
+}
+
+/// The security setting of which `name` seems to be a misspelling.
+pub(super) fn meant(name: &str) -> Option<String> {
+    is_alike(name).then(|| nearest(name)).flatten().filter(|meant| meant != name)
 }
 
 /// Whether an unknown name looks like that of a security setting.

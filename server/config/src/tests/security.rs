@@ -382,6 +382,14 @@ fn the_file_and_the_variables_share_their_providers() {
 }
 
 #[test]
+fn a_misspelt_security_setting_in_toml_is_refused_with_its_spelling() {
+    let why = refused(loaded((Some(("c.toml", "ssl.keystore.pasword = 'a'")), &[], &[])));
+    assert!(why.contains("did you mean `ssl.keystore.password`?"), "{why}");
+    let why = refused(loaded((Some(("c.toml", "zookeeper.ssl.protocol = 'a'")), &[], &[])));
+    assert!(!why.contains("did you mean"), "{why}");
+}
+
+#[test]
 fn a_misspelt_controller_listener_in_a_secured_map_is_refused() {
     let file = "process.roles=controller\nnode.id=1\ncontroller.quorum.voters=1@a:1\n\
         listeners=CONTROLLER://a:1\ncontroller.listener.names=CONTROLLER\n\
