@@ -46,6 +46,7 @@ fn check_enabling(config: &Config, image: &Image, topic: &str) -> Result<(), Str
         config.remote.store.is_some() || is_controller && tiered::owner(image).is_some();
     if !has_store {
         return Err("there is no tiered storage; start the brokers with \
+                    remote.log.storage.url, or a single node with \
                     remote.log.storage.system.enable=true, and see `corelog cluster status`"
             .to_owned());
     } else if is_internal(topic) {

@@ -243,7 +243,7 @@ pub enum FeatureFault {
     Higher(i16),
     /// The log has records that the level does not know.
     LosesMetadata,
-    /// The cluster needs its present level, for this reason.
+    /// The cluster needs its present level. The text has the reason and the remedy.
     InUse(String),
 }
 
@@ -275,7 +275,7 @@ impl fmt::Display for FeatureFault {
             FeatureFault::Lower(now) => write!(f, "it is {now} now; ask for a downgrade"),
             FeatureFault::Higher(now) => write!(f, "it is {now} now; ask for an upgrade"),
             FeatureFault::LosesMetadata => write!(f, "metadata could be lost; leave it as it is"),
-            FeatureFault::InUse(why) => write!(f, "{why}, which needs the present level"),
+            FeatureFault::InUse(why) => f.write_str(why),
         }
     }
 }

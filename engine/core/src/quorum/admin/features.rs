@@ -82,7 +82,12 @@ pub(crate) fn in_use(image: &Image) -> Option<String> {
 
 fn check_own_level(image: &Image, level: i16) -> Result<(), FeatureFault> {
     match level {
-        0 => in_use(image).map_or(Ok(()), |why| Err(FeatureFault::InUse(why))),
+        0 => in_use(image).map_or(Ok(()), |why| {
+            Err(FeatureFault::InUse(format!(
+                "{why}, which needs the present level; first promote mirrored topics, turn tiering \
+                 off, and let a restore finish"
+            )))
+        }),
         COPIES_LEVEL.. => Ok(()),
         _ => Err(FeatureFault::Unsupported(COPIES_LEVEL..=*CORELOG_LEVELS.end())),
     }

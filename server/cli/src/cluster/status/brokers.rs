@@ -65,5 +65,8 @@ fn of_broker(survey: &Survey, (id, broker): (&i32, &Broker)) -> Option<Finding> 
 }
 
 fn start_or_decommission(id: i32) -> String {
-    format!("start it; if it is gone for good, run `corelog cluster decommission {id}`")
+    format!(
+        "start it, or an empty node with its id; to do without it, run \
+         `corelog cluster decommission {id}`"
+    )
 }
