@@ -219,7 +219,11 @@ fn an_incompatibility_names_the_field_and_both_sides() {
 fn long_and_wide_chains_of_names_are_bounded() {
     let deep = parse("{'type':'array','items':'T999'}", &chain(1000, 1)).expect("a schema");
     assert_eq!(deep.formatted("resolved").expect("a text").matches("record").count(), 1000);
-    assert_limit(deep.check_reads(&*deep));
+    // Unoptimised, the deepest check nearly fills a test's stack. The services have 8 MiB or more.
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().stack_size(4 << 20);
+        thread.spawn_scoped(scope, || assert_limit(deep.check_reads(&*deep))).expect("a thread");
+    });
     assert_limit(deep.columns());
     assert_limit(deep.decode(&[2, 0], Plain));
 
