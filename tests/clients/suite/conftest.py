@@ -76,7 +76,7 @@ def subject_of(item):
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item):
-    """Adds the end of the clients' logs to a failure, and ends the clients with what they had open."""
+    """Adds the end of the clients' logs to a failure, and ends the clients."""
     outcome = yield
     fixtures = getattr(item, "funcargs", {})
     if outcome.failed and "clients" in fixtures:

@@ -1,23 +1,43 @@
 """Single requests in chosen versions, and what Apache Kafka 4.3.1 answers to them."""
 
 import base64
+import functools
 import pathlib
 import subprocess
 
 from tests.clients.python.protocol import Record
 from tests.clients.suite.answers import (
-    ALTER_CONFIGS, CONSUMER_GROUP_HEARTBEAT, CREATE_TOPICS, DESCRIBE_CONFIGS, DESCRIBE_GROUPS,
-    FETCH, FETCH_SESSION_ID_NOT_FOUND, FIND_COORDINATOR, GROUP_ID_NOT_FOUND, ILLEGAL_SASL_STATE,
-    INCREMENTAL_ALTER_CONFIGS, INIT_PRODUCER_ID, INVALID_CONFIG, INVALID_REGULAR_EXPRESSION,
-    INVALID_REQUEST, METADATA, SASL_HANDSHAKE, TOPIC, UNKNOWN_ID, UNKNOWN_TOPIC_ID,
-    UNKNOWN_TOPIC_OR_PARTITION, ZERO_ID)
+    ALTER_CONFIGS,
+    CONSUMER_GROUP_HEARTBEAT,
+    CREATE_TOPICS,
+    DESCRIBE_CONFIGS,
+    DESCRIBE_GROUPS,
+    FETCH,
+    FETCH_SESSION_ID_NOT_FOUND,
+    FIND_COORDINATOR,
+    GROUP_ID_NOT_FOUND,
+    ILLEGAL_SASL_STATE,
+    INCREMENTAL_ALTER_CONFIGS,
+    INIT_PRODUCER_ID,
+    INVALID_CONFIG,
+    INVALID_REGULAR_EXPRESSION,
+    INVALID_REQUEST,
+    METADATA,
+    SASL_HANDSHAKE,
+    TOPIC,
+    UNKNOWN_ID,
+    UNKNOWN_TOPIC_ID,
+    UNKNOWN_TOPIC_OR_PARTITION,
+    ZERO_ID,
+)
 from tests.clients.suite.producers import Producer
 from tests.clients.suite.report import eventually, expect
 from tests.clients.suite.scenarios import noise
 
 SET, APPEND, SUBTRACT = 0, 2, 3
 GROUP_OPERATIONS, NOT_ASKED = 3400, -(2 ** 31)
-TABLE = pathlib.Path(__file__).resolve().parents[3] / "engine/coordinator/src/group/pattern/table.tsv"
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+TABLE = ROOT / "engine/coordinator/src/group/pattern/table.tsv"
 
 
 def test_patterns(tools):
@@ -122,7 +142,8 @@ def test_waiting_fetch(asker, topic):
 
 def test_producer_ids(asker, topic):
     def initialised(**fields):
-        return asker.ask(INIT_PRODUCER_ID, 4, TransactionTimeoutMillis=60_000, **fields)["ErrorCode"]
+        answer = asker.ask(INIT_PRODUCER_ID, 4, TransactionTimeoutMillis=60_000, **fields)
+        return answer["ErrorCode"]
 
     eventually(initialised, 0, "a producer id")
     for producer, epoch, code in (
@@ -135,7 +156,7 @@ def test_producer_ids(asker, topic):
 
 def test_groups_that_are_not_there(asker, topic):
     for group in ("", topic):
-        def described(version, include):
+        def described(version, include, group=group):
             found = asker.ask(DESCRIBE_GROUPS, version, Groups=[group],
                               IncludeAuthorizedOperations=include)["Groups"][0]
             return found["ErrorCode"], found["State"], found["AuthorizedOperations"]
@@ -215,4 +236,5 @@ def test_patterns_that_are_refused(asker, topic):
         pattern, matched = line.split("\t")
         code = INVALID_REGULAR_EXPRESSION if matched == "!" else 0
         # The coordinator of the next group may not be there yet.
-        eventually(lambda: joined(f"{topic}-{row}", pattern), code, f"pattern {pattern}")
+        join = functools.partial(joined, f"{topic}-{row}", pattern)
+        eventually(join, code, f"pattern {pattern}")

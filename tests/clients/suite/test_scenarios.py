@@ -6,11 +6,16 @@ import time
 
 import pytest
 
+from tests.clients.python.protocol import Record, Unsupported
 from tests.clients.suite.clients import with_old_java
 from tests.clients.suite.peer import ANSWER_S
-from tests.clients.python.protocol import Record, Unsupported
 from tests.clients.suite.report import (
-    eventually, expect, expect_code, expect_in_time, expect_records)
+    eventually,
+    expect,
+    expect_code,
+    expect_in_time,
+    expect_records,
+)
 from tests.clients.suite.scenarios import CODECS, MIB, START_MS, make, noise
 
 OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC_OR_PARTITION, MESSAGE_TOO_LARGE = 1, 3, 10
@@ -155,7 +160,7 @@ def test_grown_topic(client, topic):
     client.produce(topic, to_each(5, b"after"))
     expect(client.helper.led("ends", topic=topic), [2, 2, 1, 1, 1], "ends after writing to each")
     for refused in (5, 2):
-        expect_code(INVALID_PARTITIONS, lambda: client.grow(topic, refused))
+        expect_code(INVALID_PARTITIONS, lambda count=refused: client.grow(topic, count))
     expect_code(UNKNOWN_TOPIC_OR_PARTITION, lambda: client.grow(f"{topic}-missing", 5))
     expect(client.partitions(topic), 5, "partitions after the refusals")
 

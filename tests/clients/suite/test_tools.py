@@ -11,8 +11,17 @@ from tests.clients.python.protocol import Record, Unsupported
 from tests.clients.suite.report import eventually, expect
 from tests.clients.suite.scenarios import START_MS, make
 from tests.clients.suite.tools import (
-    API_VERSIONS, CONFIGS, CONSOLE_CONSUMER, CONSOLE_PRODUCER, DELETE_RECORDS, DUMP_LOG,
-    GET_OFFSETS, TOPICS, contains, refusal)
+    API_VERSIONS,
+    CONFIGS,
+    CONSOLE_CONSUMER,
+    CONSOLE_PRODUCER,
+    DELETE_RECORDS,
+    DUMP_LOG,
+    GET_OFFSETS,
+    TOPICS,
+    contains,
+    refusal,
+)
 
 
 def ten_records(helper, topic):
@@ -160,7 +169,7 @@ def test_kafka_dump_log(tools, helper, topic):
     helper.create(topic, segment_bytes=str(1 << 20))
     values = [f"marker-{topic}-{i}" for i in range(10)]
     helper.produce(topic, [Record(value.encode(), partition=0) for value in values])
-    # Only sealed segments are promised to have their exact length: fill this one and start the next.
+    # Only sealed segments surely have their exact length: fill this one and start the next.
     filler = [Record(bytes(100_000), partition=0) for _ in range(12)]
     helper.produce(topic, filler)
     segment = sealed(segment_with(tools.log_dir, values[0].encode()))

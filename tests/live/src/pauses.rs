@@ -121,7 +121,8 @@ mod tests {
     fn only_a_pause_of_its_core_during_the_step_is_subtracted() {
         let line = "1970-01-01T00:00:01.000000Z  WARN a step held up its shard: a connection \
                     shard=1 took_ms=100 others=0 total=1";
-        let cases: [(&[(usize, u64, u64)], u64); 7] = [
+        type Pauses<'a> = &'a [(usize, u64, u64)];
+        let cases: [(Pauses<'_>, u64); 7] = [
             (&[], 100),
             (&[(1, 910, 990)], 20),
             (&[(0, 910, 990)], 100),

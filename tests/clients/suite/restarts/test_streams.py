@@ -1,4 +1,4 @@
-"""Kafka Streams while its broker is killed. Only a broker can shorten a streams group's sessions."""
+"""Kafka Streams while its broker is killed. Only a broker can shorten the group's sessions."""
 
 import contextlib
 import re
