@@ -88,7 +88,7 @@ impl File {
         for change in self.changes.extract_if(.., lost) {
             let size = change.act.len_after(sizes[sizes.len() - 1]);
             sizes.push(size);
-            bytes.resize(bytes.len().max(size), 0);
+            grow(&mut bytes, size);
             missed.resize(bytes.len().div_ceil(SECTOR), false);
             if change.stage == Stage::Durable {
                 sizes.iter_mut().for_each(|size| *size = change.act.len_after(*size));
@@ -105,6 +105,11 @@ impl File {
     }
 }
 
+/// Adds zeros up to this length. `Vec::resize` writes byte by byte unless it is fully optimised.
+fn grow(file: &mut Vec<u8>, len: usize) {
+    file.extend_from_slice(&vec![0; len.saturating_sub(file.len())]);
+}
+
 impl Act {
     fn len_after(&self, len: usize) -> usize {
         match self {
@@ -114,7 +119,9 @@ impl Act {
     }
 
     fn apply(&self, file: &mut Vec<u8>) {
-        file.resize(self.len_after(file.len()), 0);
+        let len = self.len_after(file.len());
+        file.truncate(len);
+        grow(file, len);
         if let Act::Write { at, bytes } = self {
             file[*at..at + bytes.len()].copy_from_slice(bytes);
         }
@@ -173,7 +180,7 @@ impl Act {
         let Act::Write { at, bytes } = self else { return };
         let (start, end) = (*at, *at + bytes.len());
         let mut file = view.to_vec();
-        file.resize(view.len().max(end), 0);
+        grow(&mut file, end);
         let mut missed = vec![false; file.len().div_ceil(SECTOR)];
         let whole = Act::Write { at: start, bytes: bytes.clone() };
         whole.apply_torn(&mut file, &mut missed, tear, rng);
