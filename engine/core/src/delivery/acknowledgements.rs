@@ -5,6 +5,7 @@ use crate::answers::Answers;
 use crate::delivery::queue::QueueId;
 use crate::delivery::tenure::error_of;
 use crate::delivery::validation::Validation;
+use crate::delivery::waits::Validations;
 use crate::delivery::{Delivery, FUEL, Pending, reply};
 use crate::id::{Instant, Offset};
 use crate::io::context::Context;
@@ -45,7 +46,7 @@ impl Delivery {
         }
     }
 
-    /// Applies one partition's acknowledgements. Returns whether they wait for a write.
+    /// Applies one partition's acknowledgements. Returns whether they wait for the coordinator.
     fn apply(
         &mut self,
         (id, part): (QueueId, CallPart),
@@ -73,6 +74,12 @@ impl Delivery {
             let counted = |offset: Offset| offset.max(start).0;
             self.counts.acknowledged[kind as usize] += counted(end).abs_diff(counted(first));
         }
+        // An offset below the start is ignored, but that start may be from before a reset.
+        let is_below = batches.first().is_some_and(|batch| batch.first < start);
+        if is_below {
+            queue.validations.request(Validations::NO_FETCH, now);
+        }
+        let must_wait = must_wait || is_below;
         queue.writes.next.extend(must_wait.then_some(part));
         self.mark_ready(id);
         Ok(must_wait)
@@ -112,10 +119,12 @@ impl Delivery {
         let (stored, waiting) = (state.stored(), std::mem::take(&mut queue.writes.next));
         let Some(Changes { start, delivery_complete_count, batches }) = state.begin_write() else {
             if queue.validations.is_requested() {
+                queue.writes.sent = waiting;
                 self.validate(id, Validation { stored, write: None }, cx);
+            } else {
+                // The last write had the start offset that these have waited for.
+                self.confirm(&waiting, Ok(()), cx);
             }
-            // The last write had the start offset that these have waited for.
-            self.confirm(&waiting, Ok(()), cx);
             return self.mark_ready(id);
         };
         queue.writes.sent = waiting;

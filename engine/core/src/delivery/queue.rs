@@ -68,7 +68,7 @@ pub(super) struct Reads {
 pub(super) struct Writes {
     /// Acknowledgements that wait for the next write.
     pub(super) next: Vec<CallPart>,
-    /// Those that wait for the write in flight.
+    /// Those that wait for the write or the validation in flight.
     pub(super) sent: Vec<CallPart>,
     /// Whether the end of the turn looks at it.
     pub(super) is_listed: bool,
@@ -310,7 +310,8 @@ impl Queue {
 
     /// Whether an acknowledgement or a write awaits its result.
     pub(super) fn is_writing(&self) -> bool {
-        !self.writes.next.is_empty() || self.state.as_ref().is_some_and(SharePartition::is_writing)
+        let is_awaited = !self.writes.next.is_empty() || !self.writes.sent.is_empty();
+        is_awaited || self.state.as_ref().is_some_and(SharePartition::is_writing)
     }
 
     /// Whether to drop it. The state goes with the last session, and the next one loads it again.

@@ -3,7 +3,8 @@
 //! fence stops the old state's writes. The leader therefore asks for a summary of the stored state:
 //!
 //! - before it serves a member that is new, has a new session, or was silent;
-//! - before a write that follows a pause.
+//! - before a write that follows a pause;
+//! - before it confirms an acknowledgement of offsets below the start offset.
 //!
 //! A summary costs the coordinator no record. It takes turns with the writes, so one validation
 //! serves all members that have come since the last.
@@ -58,7 +59,11 @@ impl Delivery {
                 queue.validations.pass(cx.now.instant);
                 match write {
                     Some(write) => self.send_write(id, write, cx),
-                    None => queue.writes.failures = 0,
+                    None => {
+                        queue.writes.failures = 0;
+                        let waiting = std::mem::take(&mut queue.writes.sent);
+                        self.confirm(&waiting, Ok(()), cx);
+                    }
                 }
                 return;
             }
@@ -66,6 +71,7 @@ impl Delivery {
             Err(error) => error,
         };
         let from = queue.validations.fail();
+        let waiting = write.is_none().then(|| std::mem::take(&mut queue.writes.sent));
         let held = queue.waiters.split_off(&from);
         // The home repeats a fetch with this error, and so the new state is loaded.
         let told = match error {
@@ -75,9 +81,8 @@ impl Delivery {
         for waiter in held.into_values() {
             self.examine(waiter, Some(Err(told)), cx);
         }
-        match write {
-            Some(_) => self.on_written(id, Err(error), cx),
-            None => self.on_failure(id, error, cx),
-        }
+        let Some(waiting) = waiting else { return self.on_written(id, Err(error), cx) };
+        self.on_failure(id, error, cx);
+        self.confirm(&waiting, Err(error_of(error)), cx);
     }
 }

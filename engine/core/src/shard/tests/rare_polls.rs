@@ -1,19 +1,27 @@
-//! A worker that polls rarely and briefly, while the share coordinator is slow.
+//! A worker that calls rarely, while the share coordinator is slow or its state is reset.
 
 use super::*;
 use crate::id::LeaderEpoch;
-use crate::io::share::{Acquire, Acquired, ShareCall, ShareReply, ShareRequest};
+use crate::io::share::{
+    AcknowledgeType, AcknowledgementBatch, Acquire, Acquired, ShareCall, ShareReply, ShareRequest,
+};
 use crate::share::state::{Reply as StateReply, Request as StateRequest};
 
-/// A shard whose share coordinator responds after a delay, with a state at offset 0.
+/// A shard whose share coordinator responds after a delay.
 struct Rig {
     world: World,
     delay_ms: u64,
+    /// The state epoch and the start offset at the coordinator.
+    stored: (i32, Offset),
     replies: VecDeque<(Instant, CallId, StateReply)>,
 }
 
 pub(super) fn reply_to(request: &StateRequest) -> StateReply {
-    let (state_epoch, leader_epoch, start) = (1, LeaderEpoch(0), Offset::ZERO);
+    reply_with(request, (1, Offset::ZERO))
+}
+
+fn reply_with(request: &StateRequest, (state_epoch, start): (i32, Offset)) -> StateReply {
+    let leader_epoch = LeaderEpoch(0);
     match request {
         StateRequest::Read { .. } => StateReply::State { state_epoch, start, batches: Vec::new() },
         StateRequest::Summary { .. } => StateReply::Summary {
@@ -27,10 +35,22 @@ pub(super) fn reply_to(request: &StateRequest) -> StateReply {
     }
 }
 
+fn call(request: ShareRequest) -> Request {
+    let (group, member, partitions) = ("g".into(), "m".into(), vec![partition(0)]);
+    Request::Share(Box::new(ShareCall { group, member, session: 1, partitions, request }))
+}
+
 impl Rig {
+    /// The log has two records.
+    fn new(delay_ms: u64, start: Offset) -> Rig {
+        let mut world = World::new(setup(1, 1));
+        (0..2).for_each(|_| assert_eq!(world.produce(append(0, 10)), Some(Ok(()))));
+        Rig { world, delay_ms, stored: (1, start), replies: VecDeque::new() }
+    }
+
     /// Runs one turn, after which a millisecond passes.
     fn turn(&mut self, request: Option<Request>) {
-        let Rig { world, delay_ms, replies } = self;
+        let Rig { world, delay_ms, stored, replies } = self;
         world.act(|shard, cx| {
             if let Some(request) = request {
                 shard.home.on_request(Ticket(0), request, &shard.partitions, cx);
@@ -45,7 +65,7 @@ impl Rig {
                 match message {
                     Message::Persist(id, request) => {
                         let due = cx.now.instant.plus_ms(*delay_ms);
-                        replies.push_back((due, id, reply_to(&request)));
+                        replies.push_back((due, id, reply_with(&request, *stored)));
                     }
                     other => shard.on_message(cx.shard, other, cx),
                 }
@@ -60,13 +80,7 @@ impl Rig {
         let deadline = (wait_ms > 0).then(|| begun.plus_ms(wait_ms));
         let limits =
             Acquire { max_records: 1, max_bytes: 1000, batch_size: 1, is_exact: true, deadline };
-        self.turn(Some(Request::Share(Box::new(ShareCall {
-            group: "g".into(),
-            member: "m".into(),
-            session: 1,
-            partitions: vec![partition(0)],
-            request: ShareRequest::Acquire(limits),
-        }))));
+        self.turn(Some(call(ShareRequest::Acquire(limits))));
         for ms in 0..10_000 {
             if let Some((_, reply)) = self.world.fx.replies.pop() {
                 let Reply::Share(ShareReply::Acquired(parts)) = reply else { panic!("{reply:?}") };
@@ -88,12 +102,29 @@ fn a_poll_outlasts_a_slow_coordinator_only_if_there_are_records() {
         (900, 500, [(1, 900), (1, 900), (0, 500)]),
         (60_000, 50, [(0, 2_000); 3]),
     ] {
-        let mut rig = Rig { world: World::new(setup(1, 1)), delay_ms, replies: VecDeque::new() };
-        (0..2).for_each(|_| assert_eq!(rig.world.produce(append(0, 10)), Some(Ok(()))));
+        let mut rig = Rig::new(delay_ms, Offset::ZERO);
         for (expected, expected_ms) in polls {
             let (records, ms) = rig.poll(wait_ms);
             assert_eq!((records, ms / 10), (expected, expected_ms / 10), "{delay_ms} {wait_ms}");
             (0..1_500).for_each(|_| rig.turn(None));
         }
+    }
+}
+
+#[test]
+fn an_acceptance_below_the_start_offset_is_not_confirmed_after_a_reset() {
+    for (stored, is_confirmed) in [((1, Offset(1)), true), ((2, Offset::ZERO), false)] {
+        let mut rig = Rig::new(10, Offset(1));
+        assert_eq!(rig.poll(0).0, 1);
+        rig.stored = stored;
+        let types = vec![AcknowledgeType::Accept];
+        let batch = AcknowledgementBatch { first: Offset::ZERO, last: Offset::ZERO, types };
+        rig.turn(Some(call(ShareRequest::Acknowledge(vec![vec![batch]]))));
+        (0..50).for_each(|_| rig.turn(None));
+        let Some((_, Reply::Share(ShareReply::Acknowledged(results)))) = rig.world.fx.replies.pop()
+        else {
+            panic!("the acknowledgement has no reply");
+        };
+        assert_eq!(results[0].is_ok(), is_confirmed, "{results:?}");
     }
 }
