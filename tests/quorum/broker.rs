@@ -14,6 +14,7 @@ use corelog_core::quorum::request::{
 };
 use corelog_core::record::batch::split;
 use corelog_core::settings::controller::CORELOG_VERSION;
+use corelog_tests::sim::excuse::Excuse;
 
 use crate::client::{ADMIN_HOST, Session, create_topic};
 use crate::counters::Path;
@@ -223,7 +224,11 @@ impl Observer {
         };
         self.last_epoch = id.epoch;
         world(|w| {
-            if let Some(history) = w.audit.history().filter(|_| w.audit.retired.is_none()) {
+            if let Some(history) = w
+                .audit
+                .history()
+                .filter(|_| !Excuse::LostMajority.covers(w.audit.retired.is_some()))
+            {
                 history.check_snapshot(id, &image, "a fetched snapshot");
             }
             w.broker(self.host).image = image;

@@ -56,8 +56,6 @@ paths! {
     CrashWhileForming,
     /// A write has found the disk full.
     DiskFull,
-    /// A process has exited after an I/O error.
-    IoErrorExit,
     /// A start has found its directory damaged.
     DamageFound,
     /// A quorum directory was deleted.

@@ -2,6 +2,7 @@
 
 use std::fmt::{self, Debug};
 
+use corelog_tests::sim::excuse::Excuse;
 use tracing::field::Field;
 use tracing::level_filters::LevelFilter;
 use tracing::span::{Attributes, Id, Record};
@@ -52,13 +53,15 @@ impl Subscriber for Logs {
         let is_error = is_own(event.metadata()) && *event.metadata().level() == Level::ERROR;
         let says = |words| is_error && format!("{:?}", Line(event)).contains(words);
         // A model broker that has lost its epoch causes these.
-        let is_error = is_error && !says("unclean election");
+        let is_error = is_error && !Excuse::LostBrokerEpoch.covers(says("unclean election"));
         world(|w| {
             let host = w.processes[current()].host;
             w.note("log", &[host.into()], &Line(event));
             let is_remedied = says("already has a quorum") && w.empty_restored_seed(host);
-            let is_explained = is_remedied || w.audit.may_have_strays;
-            check!(!is_error || is_explained, "node {host} logs {:?}", Line(event));
+            let is_fine = !is_error
+                || Excuse::RestoredGrownNode.covers(is_remedied)
+                || Excuse::SecondQuorum.covers(w.audit.may_have_strays);
+            check!(is_fine, "node {host} logs {:?}", Line(event));
         });
     }
 

@@ -17,6 +17,7 @@ use corelog_quorum::node::Node;
 use corelog_quorum::options::{Format, Founding, Options};
 use corelog_quorum::platform::{Boxed, Connection, Exchange, NetworkError, Platform, Thread};
 use corelog_quorum::store::{self, Contents, LoadError, Replayed, Summary};
+use corelog_tests::sim::excuse::Excuse;
 use openraft::AsyncRuntime;
 use openraft::async_runtime::Select2;
 
@@ -295,8 +296,8 @@ impl World {
         let machine = self.machine(host);
         let is_excused =
             machine.has_met_io_error || machine.has_met_full_disk && machine.node.is_none();
-        check!(is_excused && error.fault.contains("I/O"), "node {host} exits: {error}");
-        self.count(Path::IoErrorExit);
+        let is_excused = Excuse::ExitOnDiskFault.covers(is_excused && error.fault.contains("I/O"));
+        check!(is_excused, "node {host} exits: {error}");
         self.kill(host);
         let down_us = self.plan.unit / 2 + self.some_units(2);
         self.start_after(host, down_us);

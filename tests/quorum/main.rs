@@ -30,6 +30,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use clap::Parser;
+use corelog_tests::sim::excuse::{Simulator, Tally};
 use corelog_tests::sim::rng::mix;
 use corelog_tests::sim::trace::Detail;
 use counters::Counters;
@@ -65,6 +66,7 @@ struct Totals {
     failed: u64,
     hash: u64,
     counters: Counters,
+    excuses: Tally,
 }
 
 fn main() -> ExitCode {
@@ -85,8 +87,11 @@ fn replay(seed: u64, detail: Detail) -> bool {
     }
     println!("{plan:?}\nreached: {counters}");
     let outcome = failure.clone().unwrap_or_else(|| format!("passed in {ms} simulated ms"));
+    let mut excuses = Tally::default();
+    excuses.add_seed();
+    let excesses = excuses.report(Simulator::Quorum);
     println!("seed {seed} of a quorum: {outcome}");
-    failure.is_none()
+    failure.is_none() && excesses == 0
 }
 
 fn run_checked(seed: u64) -> Report {
@@ -108,6 +113,7 @@ fn run_all(options: &Options) -> bool {
             let mut totals = totals.lock().expect("no panic while it is held");
             totals.hash = totals.hash.wrapping_add(mix(report.hash ^ seed));
             totals.counters.add(&report.counters);
+            totals.excuses.add_seed();
             let Some(why) = report.failure else {
                 totals.passed += 1;
                 continue;
@@ -121,8 +127,9 @@ fn run_all(options: &Options) -> bool {
     };
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     std::thread::scope(|scope| (0..cores).for_each(|_| drop(scope.spawn(work))));
-    let Totals { passed, failed, hash, counters } = totals.into_inner().expect("no panic");
+    let Totals { passed, failed, hash, counters, excuses } = totals.into_inner().expect("no panic");
     println!("reached: {counters}\nnot reached: {:?}", counters.missing());
+    let failed = failed + excuses.report(Simulator::Quorum);
     println!("trace {hash:016x}\n{passed} passed, {failed} failed");
     failed == 0
 }

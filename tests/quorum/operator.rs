@@ -37,8 +37,9 @@ impl Intent {
 
 #[derive(Debug)]
 pub(crate) enum Task {
-    /// Deletes the directory of a node that is in another quorum.
-    Wipe(Host),
+    /// Deletes the directories of the nodes that are in another quorum. All stop together, or one
+    /// could still receive the foundation of a quorum that has lost its majority.
+    Wipe(Vec<Host>),
     Add(Host),
     Remove(VoterId),
     AwaitReturn,
@@ -95,10 +96,11 @@ impl World {
     }
 
     pub(crate) fn next_task(&mut self) -> Option<Task> {
-        if self.audit.may_have_strays
-            && let Some(host) = self.plan.hosts().find(|host| self.is_stray(*host))
-        {
-            return Some(Task::Wipe(host));
+        let suspects =
+            self.plan.hosts().filter(|host| self.audit.may_have_strays && self.is_stray(*host));
+        let strays = Vec::from_iter(suspects);
+        if !strays.is_empty() {
+            return Some(Task::Wipe(strays));
         }
         let history = self.audit.history().filter(|_| self.audit.quorum != self.audit.retired)?;
         let voters = || history.voters.iter().map(|voter| voter.id);
@@ -124,8 +126,8 @@ impl World {
         self.note("operator", &[ADMIN_HOST.into()], &task);
         let timeout_ms = self.rng.pick(&[1, 30, 30, 30]) * self.plan.unit / 10_000;
         let change = match task {
-            Task::Wipe(host) => {
-                self.wipe(host, self.audit.retired.is_none());
+            Task::Wipe(hosts) => {
+                hosts.into_iter().for_each(|host| self.wipe(host, self.audit.retired.is_none()));
                 return None;
             }
             Task::Add(host) => {

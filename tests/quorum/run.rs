@@ -3,6 +3,7 @@
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::Request;
 use corelog_sim_runtime::SimRuntime;
+use corelog_tests::sim::excuse::Excuse;
 use corelog_tests::sim::trace::Detail;
 use openraft::AsyncRuntime;
 
@@ -177,7 +178,9 @@ impl World {
             // A node that is no voter may know only former addresses.
             let knows_leader = followed.is_some_and(|it| it.id.node.0 == i32::from(leader))
                 || *host == leader
-                || self.plan.faults.contains(&Fault::Move) && !self.intent.voters.contains(host);
+                || Excuse::FormerAddresses.covers(
+                    self.plan.faults.contains(&Fault::Move) && !self.intent.voters.contains(host),
+                );
             require(knows_leader, || format!("node {host} follows {:?}", controller.followed))?;
         }
         for (host, broker) in &self.brokers {
@@ -200,7 +203,7 @@ impl World {
             Some(&named) <= epoch,
             "observers were told {named:?}, but the leader has {epoch:?}"
         );
-        if self.audit.retired.is_none() {
+        if !Excuse::LostMajority.covers(self.audit.retired.is_some()) {
             self.ledger.check(history.image());
         }
         self.brokers.values().for_each(|it| history.check_image(&it.image, "a broker's image"));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use bytes::Bytes;
-use corelog_core::id::{LeaderEpoch, Offset, ProducerId};
+use corelog_core::id::{LeaderEpoch, Offset, ProducerId, Timestamp};
 use corelog_core::record::batch::crc_matches;
 use corelog_core::record::{BatchHeader, Marker, Records, TransactionEnd, split};
 
@@ -82,6 +82,11 @@ impl Batch {
     /// No two different batches of a partition have the same.
     pub(crate) fn id(&self) -> (LeaderEpoch, Offset) {
         (self.header.leader_epoch, self.base())
+    }
+
+    /// Whether it is a placeholder or a marker that a skip of damage has written.
+    pub(crate) fn is_substitute(&self) -> bool {
+        self.header.max_timestamp == Timestamp::NONE && self.records.is_empty()
     }
 
     /// Whether it is `original`, perhaps without records that compaction has removed, or without

@@ -15,6 +15,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use corelog_tests::sim::cluster::{self, Counters, Path};
+use corelog_tests::sim::excuse::{Simulator, Tally};
 use corelog_tests::sim::rng::mix;
 use corelog_tests::sim::scale;
 use corelog_tests::sim::scenario::{Scenario, Workloads};
@@ -110,6 +111,15 @@ impl Options {
         }
     }
 
+    /// Prints the excuses of a run. Returns how many are above their shares.
+    fn report(&self, excuses: &Tally) -> u64 {
+        excuses.report(match self.scenario {
+            _ if self.cluster => Simulator::Cluster,
+            Some(_) => Simulator::NodeScenario,
+            None => Simulator::Node,
+        })
+    }
+
     fn run(&self, seed: u64, detail: Detail) -> Result<Passed, Broken> {
         if self.cluster {
             let summary = cluster::run_with(seed, self.workloads, detail)?;
@@ -140,6 +150,11 @@ fn look_at(options: &Options) -> ExitCode {
     let detail = if options.verbose { Detail::Echo } else { Detail::Tail };
     match options.run(options.from, detail) {
         Ok(Passed { text, .. }) => {
+            let mut excuses = Tally::default();
+            excuses.add_seed();
+            if options.report(&excuses) > 0 {
+                return ExitCode::FAILURE;
+            }
             println!("seed {} of {scenario}: passed, {text}", options.from);
             ExitCode::SUCCESS
         }
@@ -157,6 +172,7 @@ fn run_all(options: &Options) -> ExitCode {
     let end = options.from + options.seeds;
     let (failed, traces) = (Mutex::new(BTreeMap::new()), AtomicU64::new(0));
     let (passed, counters) = (AtomicU64::new(0), Mutex::new(Counters::default()));
+    let excuses = Mutex::new(Tally::default());
     std::panic::set_hook(Box::new(|_| {}));
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     std::thread::scope(|scope| {
@@ -167,7 +183,9 @@ fn run_all(options: &Options) -> ExitCode {
                     if seed >= end {
                         return;
                     }
-                    match outcome(seed, options) {
+                    let outcome = outcome(seed, options);
+                    excuses.lock().expect("no panic while it is held").add_seed();
+                    match outcome {
                         Ok(run) => {
                             traces.fetch_add(mix(run.hash ^ seed), Ordering::Relaxed);
                             passed.fetch_add(1, Ordering::Relaxed);
@@ -189,6 +207,7 @@ fn run_all(options: &Options) -> ExitCode {
     if options.cluster || options.workloads.has_mirrors || options.workloads.has_tiers {
         println!("reached: {}", counters.lock().expect("no panic while it is held"));
     }
+    let failed = failed + options.report(&excuses.into_inner().expect("no panic"));
     // The same of two versions: they did the same, step by step.
     println!("trace {:016x}", traces.into_inner());
     println!("{} passed, {failed} failed", passed.into_inner());

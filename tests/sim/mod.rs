@@ -9,6 +9,7 @@
 //! - `mirror`: the copier of a mirrored partition, its source and its ledger
 //! - `tiers`: the object store, its faults and its audit
 //! - [`model`]: what may be answered; `batch`: the facts of a batch that audits compare
+//! - [`excuse`]: the known situations in which a check does not fail, and their shares of seeds
 //! - [`cluster`]: several brokers under Corelog's controllers, or a model of Kafka's
 //! - [`scale`]: the cost of a million partitions for a controller
 //! - [`trace`]: a run as one number; [`rng`]: where chance comes from
@@ -16,9 +17,12 @@
 mod batch;
 pub mod cluster;
 pub mod disk;
+pub mod excuse;
 mod mirror;
 pub mod model;
 mod queue;
+#[cfg(test)]
+mod regressions;
 pub mod rng;
 pub mod scale;
 pub mod scenario;

@@ -6,6 +6,7 @@
 //!   record has reached its delivery limit or has left the log.
 
 mod group;
+mod losses;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,6 +25,8 @@ use corelog_core::share::settings::ShareSettings;
 use corelog_core::share::{ShareKey, state};
 
 use self::group::{Change, Group, Membership, Routed};
+use self::losses::Losses;
+use crate::sim::excuse::Excuse;
 use crate::sim::model::Check;
 use crate::sim::rng::Rng;
 
@@ -97,6 +100,8 @@ struct Entry {
     may_be_accepted: bool,
     /// The number of requests that had been sent at the first confirmation.
     confirmed: Option<u64>,
+    /// Whether the share state has lost records since the first attempt to finish it.
+    is_state_lost: bool,
 }
 
 /// A request in flight.
@@ -144,6 +149,7 @@ pub(crate) struct Queue {
     entries: BTreeMap<Offset, Entry>,
     /// Acquisitions without a response. Each may have delivered any record once.
     unanswered: u32,
+    losses: Losses,
 }
 
 fn offsets(first: Offset, last: Offset) -> impl Iterator<Item = Offset> {
@@ -182,6 +188,7 @@ impl Queue {
             workers: Default::default(),
             entries: BTreeMap::new(),
             unanswered: 0,
+            losses: Losses::default(),
         }
     }
 
@@ -220,7 +227,7 @@ impl Queue {
 
     /// All workers hang with their locks. Their successors must get every record again.
     fn begin(&mut self, change: Change) {
-        self.group.change = Some(change);
+        (self.group.change, self.group.was_changed) = (Some(change), true);
         self.entries.clear();
         for who in 0..WORKERS {
             let is_waiting = self.workers[who].sent.is_some();
@@ -298,12 +305,7 @@ impl Queue {
                 }
             }
             (Some(Sent::Acquire(number)), Reply::Share(ShareReply::Acquired(mut results))) => {
-                let is_checked = is_current && !self.group.may_rewind();
-                return self.on_acquired(
-                    who,
-                    results.remove(0),
-                    if is_checked { number } else { 0 },
-                );
+                return self.on_acquired(who, results.remove(0), (number, is_current));
             }
             (Some(Sent::Acknowledge(finished)), Reply::Share(ShareReply::Acknowledged(all))) => {
                 use ShareError::{InvalidRecordState, InvalidRequest};
@@ -319,34 +321,48 @@ impl Queue {
                 let view = view.filter(|view| is_current && view.start >= view.end);
                 self.workers[who].end = view.map(|view| view.start);
             }
-            (Some(Sent::Summary(end)), Reply::ShareState(result)) => {
-                if matches!(result, Ok(state::Reply::Summary { start, .. }) if start >= end) {
-                    self.is_at_work = false;
-                    self.finish_in_flight();
-                    return Ok(Progress::Drained(end));
-                }
-                // A late deletion of the group, which a heartbeat or a write would have shown.
-                let is_gone = matches!(result, Ok(state::Reply::Summary { state_epoch: 0, .. }));
-                if is_gone && self.group.has_members && self.group.has_stray_request {
-                    self.workers[who].replace();
-                } else if is_gone && self.group.may_rewind() {
-                    self.begin(Change::Reset);
-                }
+            (Some(Sent::Summary(end)), Reply::ShareState(Ok(summary))) => {
+                return Ok(self.on_summary(who, end, &summary));
             }
+            (Some(Sent::Summary(_)), Reply::ShareState(Err(_))) => {}
             (Some(Sent::Other), Reply::Share(ShareReply::Done)) => {}
             (sent, reply) => return Err(format!("{}: {sent:?} gets {reply:?}", self.group.key)),
         }
         Ok(Progress::None)
     }
 
+    /// The coordinator has told the stored state of a queue whose leader has reached `end`.
+    fn on_summary(&mut self, who: usize, end: Offset, summary: &state::Reply) -> Progress {
+        let state::Reply::Summary { start, state_epoch, .. } = *summary else {
+            return Progress::None;
+        };
+        // A leader does not repeat a write that was confirmed and then lost.
+        if start >= end || Excuse::LostShareState.covers(self.losses.state > 0) {
+            self.is_at_work = false;
+            self.finish_in_flight();
+            return Progress::Drained(end);
+        }
+        // A late deletion of the group, which a heartbeat or a write would have shown.
+        if state_epoch == 0 && Excuse::LateGroupChange.covers(self.group.may_rewind()) {
+            match self.group.has_members {
+                true => self.workers[who].replace(),
+                false => self.begin(Change::Reset),
+            }
+        }
+        Progress::None
+    }
+
     fn on_acquired(
         &mut self,
         who: usize,
         result: Result<Acquired, ShareError>,
-        request: u64,
+        request: (u64, bool),
     ) -> Result<Progress, String> {
         // A Delete has no epoch, so a late one can remove the state of the new group.
-        if self.group.was_deleted && matches!(result, Err(ShareError::StateRefused)) {
+        if matches!(result, Err(ShareError::StateRefused))
+            && (Excuse::LostShareState.covers(self.losses.state + self.losses.groups > 0)
+                || Excuse::LateGroupChange.covers(self.group.was_deleted))
+        {
             self.begin(Change::Reset);
             return Ok(Progress::None);
         }
@@ -377,7 +393,7 @@ impl Queue {
     }
 
     /// Q1 for the response to the request with this number.
-    fn deliver(&mut self, ranges: &[AcquiredRange], request: u64) -> Check {
+    fn deliver(&mut self, ranges: &[AcquiredRange], (request, is_current): (u64, bool)) -> Check {
         for range in ranges {
             self.is_at_work = true;
             if !(1..=i64::from(self.delivery_limit)).contains(&i64::from(range.delivery_count)) {
@@ -389,7 +405,11 @@ impl Queue {
             for offset in offsets(range.first, range.last) {
                 let entry = self.entries.entry(offset).or_default();
                 entry.deliveries += 1;
-                if entry.confirmed.is_some_and(|confirmed| confirmed < request) {
+                if entry.confirmed.is_some_and(|confirmed| confirmed < request)
+                    && !Excuse::DeposedLeader.covers(!is_current)
+                    && !Excuse::LostShareState.covers(entry.is_state_lost)
+                    && !Excuse::LateGroupChange.covers(self.group.may_rewind())
+                {
                     return Err(format!(
                         "Q1: {} delivers the finished offset {offset}",
                         self.group.key
@@ -423,7 +443,11 @@ impl Queue {
     /// Q2 for a record below the start offset that neither retention nor compaction has removed.
     pub(crate) fn check_passed(&self, offset: Offset) -> Check {
         let entry = self.entries.get(&offset).copied().unwrap_or_default();
-        if entry.may_be_finished || entry.deliveries + self.unanswered >= self.delivery_limit {
+        let may_be_at_limit = entry.deliveries + self.unanswered >= self.delivery_limit;
+        if entry.may_be_finished
+            || entry.deliveries >= self.delivery_limit
+            || Excuse::UnansweredAcquisition.covers(may_be_at_limit)
+        {
             return Ok(());
         }
         Err(format!("Q2: {} skips offset {offset}: {entry:?}", self.group.key))

@@ -7,6 +7,7 @@ use corelog_core::quorum::io::Effect;
 use corelog_core::quorum::notice::ControllerNotice;
 use corelog_core::quorum::request::Response;
 use corelog_core::record::batch::split;
+use corelog_tests::sim::excuse::Excuse;
 
 use super::{Controller, History};
 use crate::runtime::{ProcessId, now};
@@ -72,7 +73,10 @@ fn check_response(response: &Response, of: &Controller, history: &mut History, l
             // A leader that is deposed may respond later than its successor.
             let is_latest = history.leaders.keys().next_back() == Some(&of.epoch);
             let is_new = *first >= history.next_producer_id;
-            check!(is_new || !is_latest, "{first:?} is handed out twice");
+            check!(
+                is_new || Excuse::DeposedController.covers(!is_latest),
+                "{first:?} is handed out twice"
+            );
             history.next_producer_id = history.next_producer_id.max(next);
         }
         Response::Image(image) => history.check_image(image, "a served image"),

@@ -9,6 +9,7 @@ use corelog_core::metadata::Image;
 use corelog_core::quorum::io::{Event, Reachability};
 use corelog_core::quorum::voters::{VoterId, VoterSet};
 use corelog_core::record::BatchHeader;
+use corelog_tests::sim::excuse::Excuse;
 
 use super::History;
 use crate::broker::single_node;
@@ -86,7 +87,8 @@ impl World {
             check!(is_ahead, "the recovered quorum begins at {id}, within the lost one's log");
             return self.count(Path::Recovery);
         }
-        let is_first = self.audit.histories.is_empty() || self.audit.may_have_strays;
+        let is_first = self.audit.histories.is_empty()
+            || Excuse::SecondQuorum.covers(self.audit.may_have_strays);
         check!(is_first, "node {host} seeds a second quorum");
         let voters = self.stored(host).map_or(0, |stored| stored.memberships[0].voters[0].len());
         check!(
@@ -140,7 +142,9 @@ impl World {
         let applied = Vec::from_iter(applied.iter().map(|voter| voter.id));
         let mut lacking =
             BTreeSet::from_iter(self.plan.hosts().flat_map(|host| self.identity(host)));
-        self.rolled_back().iter().for_each(|id| _ = lacking.remove(id));
+        for id in self.rolled_back() {
+            Excuse::RolledBackVoter.covers(lacking.remove(&id));
+        }
         let is_majority = |set: &Vec<VoterId>, lacking: &BTreeSet<VoterId>| {
             set.iter().filter(|id| lacking.contains(id)).count() * 2 < set.len()
         };

@@ -12,7 +12,7 @@ use corelog_core::io::event::{Event, Failure};
 use corelog_core::io::handover::HandoverStep;
 use corelog_core::io::lifecycle::ClusterFailure;
 use corelog_core::io::notice::repair::RepairNotice::{
-    Blocked, Copied, Patched, Rebuilt, Unrepairable,
+    Blocked, Copied, Patched, Rebuilt, Skipped, Unrepairable,
 };
 use corelog_core::io::peer::{PeerRequest, SendToPeer};
 use corelog_core::io::request::Reply;
@@ -21,14 +21,14 @@ use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::registration::{Endpoint, Registration};
 use corelog_core::shard::Shard;
 use corelog_core::shard::registration::Standing;
-use corelog_core::share::state::Loss;
 
 use super::audit::metadata::check_image;
 use super::front::{Ask, Front};
 use super::network::{Caller, Packet, address};
 use super::plan::Plan;
-use super::{Action, Cluster, Incident, Path, ensure};
+use super::{Action, Cluster, Incident, ensure};
 use crate::sim::disk::Name;
+use crate::sim::excuse::Excuse;
 use crate::sim::rng::Rng;
 use crate::sim::scenario::Faults;
 use crate::sim::world::directories::Directories;
@@ -286,13 +286,16 @@ impl Cluster {
 
     pub(super) fn kill_stuck(&mut self, id: BrokerId) -> Step<()> {
         let Broker { must_stop, phase, .. } = *self.broker(id);
-        ensure!(!must_stop, "K14: {id:?} does not stop, it is {phase:?}");
+        ensure!(
+            Excuse::StalledStop.covers(!must_stop),
+            "K14: {id:?} does not stop, it is {phase:?}"
+        );
         self.end(id, Ending::Kill);
         Ok(())
     }
 
     /// The operator will restart a broker of which a part is offline.
-    fn fall_ill(&mut self, id: BrokerId) {
+    pub(super) fn fall_ill(&mut self, id: BrokerId) {
         if !std::mem::replace(&mut self.broker(id).is_ill, true) {
             let delay = self.env.rng.crash.spread(100_000..=3_000_000);
             let start = self.broker(id).node.start;
@@ -347,14 +350,17 @@ impl Cluster {
             let is_excused = match **failure {
                 ClusterFailure::UnreportedFailure(_)
                 | ClusterFailure::MetadataOffline
-                | ClusterFailure::Unstored(..) => broker.has_had_disk_faults,
+                | ClusterFailure::Unstored(..) => {
+                    Excuse::ExitOnDiskFault.covers(broker.has_had_disk_faults)
+                }
                 // The delayed registration of an earlier life is also accepted after this one's
                 // session has expired.
-                ClusterFailure::TakenOver(..) => broker.node.start > 1 && broker.has_served,
+                ClusterFailure::TakenOver(..) => {
+                    Excuse::DelayedRegistration.covers(broker.node.start > 1 && broker.has_served)
+                }
                 _ => false,
             };
             ensure!(is_excused, "K14: {id:?} exits: {failure:?}");
-            self.counters.count(Path::Exit);
             self.end(id, Ending::Kill);
         } else if broker.node.hosts.iter().all(|host| host.stopped) {
             self.note_stopped(id);
@@ -374,7 +380,8 @@ impl Cluster {
                 self.audit.on_handover((broker, shard), partition, &log.image)?;
             }
         }
-        self.audit.observe(broker, shard, &mut self.counters, &mut self.env)?;
+        let image = effects.published.as_ref().unwrap_or(&broker.images[usize::from(shard.0)]);
+        self.audit.observe((broker, shard), image, &mut self.counters, &mut self.env)?;
         if let Some(image) = effects.published.take() {
             check_image(&image, self.controller.committed())?;
             broker.images[usize::from(shard.0)] = image;
@@ -425,7 +432,8 @@ impl Cluster {
     fn on_notice(&mut self, id: BrokerId, notice: &Notice) -> Step<()> {
         self.env.trace.note(self.env.now, "notice", &[], notice);
         self.counters.count_notice(notice);
-        if let Notice::Repair(partition, Patched(..) | Copied(..) | Rebuilt) = notice {
+        if let Notice::Repair(partition, Patched(..) | Copied(..) | Rebuilt | Skipped(..)) = notice
+        {
             self.audit.count_incident(*partition, Incident::Repair, &mut self.counters);
             self.broker(id).blocked.remove(partition);
         } else if let Notice::Repair(partition, Blocked(_)) = notice {
@@ -441,7 +449,7 @@ impl Cluster {
             | Notice::CoordinatorUnreadable(..)
             | Notice::Repair(_, Unrepairable)
             | Notice::PartitionOffline(_, Failure::Lost)
-                if has_defects =>
+                if Excuse::DefectNotice.covers(has_defects) =>
             {
                 true
             }
@@ -450,15 +458,15 @@ impl Cluster {
             | Notice::Repair(_, Unrepairable)
             | Notice::PartitionOffline(..) => {
                 self.fall_ill(id);
-                has_had_disk_faults
+                Excuse::DiskFaultNotice.covers(has_had_disk_faults)
             }
             Notice::DiskFull(_)
             | Notice::Uncleanable(..)
             | Notice::CoordinatorUnreadable(..)
-            | Notice::NoSnapshot(SnapshotFault::Unwritten(_)) => has_had_disk_faults,
-            Notice::ShareLoss(Loss::LogEnd { key, .. } | Loss::Records(key, _)) => {
-                !self.audit.is_queue_safe(key.partition)
+            | Notice::NoSnapshot(SnapshotFault::Unwritten(_)) => {
+                Excuse::DiskFaultNotice.covers(has_had_disk_faults)
             }
+            Notice::ShareLoss(loss) => self.audit.explains(loss),
             Notice::Damaged(..) | Notice::NoSnapshot(SnapshotFault::Wrong(_)) => false,
             _ => true,
         };

@@ -67,8 +67,6 @@ pub enum Path {
     Rollback,
     /// A broker has started with a torn segment block whose commits are lost.
     TornBlock,
-    /// A leader had the only copy of damaged records, which were uncommitted or deleted.
-    OnlyCopyRestored,
     /// A flipped bit has moved a batch within a gap of a compacted log.
     MovedBatch,
     /// A comparison has shown that an eligible replica lacks committed records.
@@ -81,8 +79,6 @@ pub enum Path {
     DirectoryAssignment,
     /// A broker has recovered from damaged files.
     Salvage,
-    /// A broker has ended itself.
-    Exit,
     /// Transaction markers were sent to another broker.
     RemoteMarker,
     /// A leader has asked a transaction coordinator on another broker.

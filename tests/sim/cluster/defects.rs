@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use corelog_core::file::SegmentId;
-use corelog_core::id::{Offset, ShardId, TopicPartition};
+use corelog_core::id::{Offset, ShardId, Ticket, TopicPartition};
+use corelog_core::io::event::Event;
+use corelog_core::io::request::{Delete, DeletedRange, Deletion, Request};
 use corelog_core::io::verify::Verify;
 use corelog_core::log::{Log, Piece};
 use corelog_core::metadata::record::BrokerId;
@@ -16,11 +18,14 @@ use super::faults::Fault;
 use super::plan::Plan;
 use super::{Action, Cluster, Path};
 use crate::sim::disk::{Defect, Disk, Name};
+use crate::sim::excuse::Excuse;
 use crate::sim::rng::Rng;
 
 /// Bytes of a batch's base offset.
 const BASE_OFFSET_LEN: u64 = 8;
 const FAILING_WRITES_US: u64 = 200_000;
+/// The replies to these tickets are dropped.
+const TICKETS: u64 = 1 << 58;
 
 /// A batch in a segment's file.
 #[derive(Clone, Copy, Debug)]
@@ -188,58 +193,68 @@ impl Cluster {
     /// Finds the torn blocks that a broker's recovery has left in its logs.
     pub(super) fn note_torn(&mut self, id: BrokerId) {
         let broker = &mut self.brokers[id.0 as usize - 1];
-        let (mut lengths, mut only_copies) = (BTreeMap::new(), Vec::new());
-        for (partition, ledger) in &self.audit.ledgers {
+        let mut lengths = BTreeMap::new();
+        for partition in self.audit.ledgers.keys() {
             let Some((_, log)) = broker.log(*partition) else { continue };
             for piece in log.pieces_from(Position::default()) {
                 if let Piece::File { segment, at, len, .. } = piece {
                     lengths.insert(segment, at + len);
                 }
             }
-            let end = log.watermarks().end().offset.min(ledger.end);
-            let others = ledger.state.replicas.iter().filter(|other| **other != id);
-            let mut others = others.filter_map(|other| ledger.replicas.get(other));
-            if !others.any(|other| other.view.durable >= end) {
-                only_copies.push(*partition);
-            }
         }
         for directory in broker.node.directories.all_mut() {
             for segment in directory.disk.note_torn(&lengths) {
                 self.env.trace.note(self.env.now, "torn", &[id.0 as u64], &segment);
-                if only_copies.contains(&segment.partition) {
-                    // The operator's part, since no replica can serve a repair.
-                    directory.disk.restore_torn(segment);
-                } else {
-                    broker.was_torn = true;
-                    self.counters.count(Path::TornBlock);
-                }
+                broker.was_torn = true;
+                self.counters.count(Path::TornBlock);
             }
         }
     }
 
-    /// The operator's part. A defect hits only committed batches, but an unreadable block also
-    /// takes their neighbours, which no follower may have yet. And a follower's disk may fail too.
-    /// If no replica can succeed that leader, it must report its repair as blocked. So must a
-    /// leader that has missed a deletion, and has damage in the deleted records. The disk is then
-    /// made readable again.
-    pub(super) fn restore_only_copies(&mut self) {
-        let Some(id) = self.defective else { return };
-        let broker = &mut self.brokers[id.0 as usize - 1];
-        for partition in broker.blocked.clone() {
-            let ledger = self.audit.ledgers.get(&partition);
-            let Some((ledger, (shard, log))) = ledger.zip(broker.log(partition)) else { continue };
-            let state = &ledger.state;
-            let others = state.replicas.iter().filter(|other| **other != id);
-            let views = others.filter_map(|other| Some(ledger.replicas.get(other)?.view));
-            let copied = views.clone().map(|view| view.durable).max().unwrap_or_default();
-            let kept_from = views.map(|view| view.start).min().unwrap_or_default();
-            let has_successor = state.isr != [id] || !state.eligible.is_empty();
-            let is_uncopied = !has_successor && log.damage().any(|damage| damage.until > copied);
-            if is_uncopied || log.damage().any(|damage| damage.until <= kept_from) {
-                broker.node.directories[shard].disk.remove_defects(partition);
-                broker.blocked.remove(&partition);
-                self.counters.count(Path::OnlyCopyRestored);
+    /// The operator's `topic skip-damage`, for records that no other replica has. A defect hits
+    /// only committed batches, but an unreadable or torn block also takes their neighbours. If no
+    /// replica can succeed that leader, it must report its repair as blocked, unless it has no
+    /// other replica to ask.
+    pub(super) fn skip_only_copies(&mut self) {
+        for broker in self.brokers.iter_mut().filter(|broker| broker.accepts()) {
+            let (id, mut parts) = (broker.node.id, Vec::new());
+            for (&partition, ledger) in &mut self.audit.ledgers {
+                let Some((_, log)) = broker.log(partition) else { continue };
+                let state = &ledger.state;
+                let is_alone = state.isr == [id] && state.eligible.is_empty();
+                let is_blocked = broker.blocked.contains(&partition) || state.replicas == [id];
+                let others = state.replicas.iter().filter(|other| **other != id);
+                let ends =
+                    others.filter_map(|other| Some(ledger.replicas.get(other)?.view.durable));
+                let copied = ends.max().unwrap_or_default();
+                if is_alone && is_blocked && log.damage().any(|damage| damage.until > copied) {
+                    Excuse::SkippedDamage.count();
+                    log.damage().for_each(|damage| ledger.on_skip(damage.from..damage.until));
+                    self.env.tiering.iter_mut().for_each(|tiering| tiering.on_skip(partition));
+                    parts.push(Deletion { partition, range: DeletedRange::Damaged });
+                }
             }
+            if !parts.is_empty() {
+                let deadline = broker.node.time(&self.env).instant.plus_ms(50);
+                let request = Request::Delete(Delete { parts, deadline });
+                let event = Event::Request(Ticket(TICKETS | self.events), request);
+                broker.node.arrive(&mut self.env, ShardId(0), event, Vec::new());
+            }
+        }
+    }
+
+    /// The operator's restart of a broker whose replica has gone offline for its damage, if the
+    /// successor has then crashed and left that replica as the only candidate.
+    pub(super) fn restart_only_candidate(&mut self) {
+        let Some(id) = self.defective.filter(|id| self.brokers[id.0 as usize - 1].accepts()) else {
+            return;
+        };
+        let is_needed = self.audit.ledgers.iter().any(|(partition, ledger)| {
+            let is_offline = self.brokers[id.0 as usize - 1].log(*partition).is_none();
+            is_offline && ledger.state.leader == BrokerId::NONE && ledger.state.eligible == [id]
+        });
+        if Excuse::OfflineCandidate.covers(is_needed) {
+            self.fall_ill(id);
         }
     }
 

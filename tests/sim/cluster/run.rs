@@ -127,11 +127,12 @@ impl Cluster {
         }
         self.elect_where_records_are_lost();
         self.reclaim_diverged();
-        self.restore_only_copies();
-        let is_safe = self.audit.are_transactions_safe();
+        self.restart_only_candidate();
+        self.skip_only_copies();
+        let may_hang = || self.audit.has_lost_transactions();
         let mut ledgers = self.audit.ledgers.iter();
         let partition =
-            ledgers.find_map(|(id, one)| Some((id, one.topic.name, one.unrest(is_safe)?)));
+            ledgers.find_map(|(id, one)| Some((id, one.topic.name, one.unrest(may_hang)?)));
         if let Some((id, name, why)) = partition {
             return Some(format!("{id:?} of {name} is not at rest: {why}"));
         }

@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use corelog_core::id::{Offset, TopicId};
+use corelog_core::id::{Offset, ShardId, Ticket, TopicId};
+use corelog_core::io::event::Event;
+use corelog_core::io::request::{Delete, DeletedRange, Deletion, Request};
 use corelog_core::log::Log;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::settings::cluster::ClusterSettings;
@@ -13,14 +15,15 @@ use super::broker::{Ending, Freeze};
 use super::controller::Admin;
 use super::links::HalfBroken;
 use super::network::Weather;
-use super::plan::{COMPACTED, PLAIN, Plan, TopicPlan};
+use super::plan::{COMPACTED, EXPIRING, PLAIN, Plan, TopicPlan};
 use super::{Action, Cluster, Path};
 use crate::sim::rng::Rng;
 use crate::sim::trace::Detail;
 
 const BROKERS: [BrokerId; 3] = [BrokerId(1), BrokerId(2), BrokerId(3)];
 
-/// Broker 1 leads one partition, which has its clients and no operator.
+/// Broker 1 leads one partition, which has its clients and no operator. The last client of
+/// `EXPIRING` is not started, since it deletes records.
 pub(super) fn loaded(seed: u64, name: &'static str) -> Cluster {
     loaded_with_min_isr(seed, name, 2)
 }
@@ -34,18 +37,21 @@ fn loaded_with_min_isr(seed: u64, name: &'static str, min_isr: usize) -> Cluster
     let configs =
         [("min.insync.replicas", &*min_isr), ("delete.retention.ms", "0"), ("segment.ms", "300")];
     topic.configs.extend(configs.map(|(name, value)| (name.to_owned(), value.to_owned())));
+    topic.configs.retain(|name, _| !name.starts_with("retention."));
     (plan.brokers, plan.topics) = (BROKERS.to_vec(), vec![topic.clone()]);
     plan.weather = Weather::CALM;
     plan.settings = Arc::new(ClusterSettings::new(plan.settings.controllers.clone()));
-    let quorum = plan.quorum.as_mut().expect("the seed has Corelog's controllers");
-    (quorum.nodes, quorum.machine) =
-        (plan.controller.voters.clone(), ControllerSettings::default());
-    (quorum.refusals, quorum.lies) = (0, 0);
+    plan.controller.session_us = plan.settings.session_timeout_ms * 1_000;
+    if let Some(quorum) = &mut plan.quorum {
+        (quorum.nodes, quorum.machine) =
+            (plan.controller.voters.clone(), ControllerSettings::default());
+        (quorum.refusals, quorum.lies) = (0, 0);
+    }
     let mut cluster = Cluster::with_plan(plan, (seed, rng), Detail::Hash);
     for id in BROKERS {
         cluster.after(0, Action::Start(id));
     }
-    for number in 1..cluster.clients.count() {
+    for number in 1..cluster.clients.count() - usize::from(name == EXPIRING) {
         cluster.after(0, Action::Client(number));
     }
     pass(&mut cluster, 5_000);
@@ -138,4 +144,48 @@ fn a_leader_with_damaged_uncommitted_records_is_rebuilt_although_the_isr_needs_i
     BROKERS.into_iter().for_each(|id| cluster.end(id, Ending::Kill));
     finish(cluster);
     assert_eq!(cluster.counters.get(Path::ReplicaRebuilt), 1);
+}
+
+#[test]
+fn a_leader_with_the_only_copy_of_damaged_records_continues_once_they_are_skipped() {
+    let cluster = &mut loaded_with_min_isr(1, PLAIN, 1);
+    let partition = *cluster.audit.ledgers.keys().next().expect("the topic exists");
+    BROKERS[1..].iter().for_each(|id| cluster.broker(*id).freeze = Freeze::Process);
+    pass(cluster, 15_000);
+    let damaged = cluster.damage_last_batch(BROKERS[0], partition);
+    assert!(damaged > ledger(cluster).replicas[&BROKERS[1]].view.durable);
+    // The restart empties the memory.
+    cluster.end(BROKERS[0], Ending::Kill);
+    finish(cluster);
+    assert!(ledger(cluster).is_skipped(damaged) && ledger(cluster).is_clean());
+}
+
+#[test]
+fn a_leader_that_has_missed_a_deletion_deletes_its_damage_in_those_records() {
+    // Kafka's controllers let a damaged replica lead.
+    let cluster = &mut loaded(3, EXPIRING);
+    let partition = *cluster.audit.ledgers.keys().next().expect("the topic exists");
+    let [first, second, third] = BROKERS;
+    let start_of = |cluster: &Cluster, id| ledger(cluster).replicas[&id].view.start;
+    pass(cluster, 3_000);
+    let damaged = cluster.damage_last_batch(second, partition);
+    pass(cluster, 1_000);
+    cluster.network.cut(&[(first, second), (second, first)]);
+    let parts = vec![Deletion { partition, range: DeletedRange::Before(None) }];
+    let deadline = cluster.brokers[0].node.time(&cluster.env).instant.plus_ms(50);
+    let request = Request::Delete(Delete { parts, deadline });
+    cluster.deliver(first, ShardId(0), Event::Request(Ticket(1 << 58), request));
+    pass(cluster, 1_500);
+    cluster.broker(first).freeze = Freeze::Process;
+    pass(cluster, 15_000);
+    let deleted = start_of(cluster, third);
+    assert_eq!((ledger(cluster).state.leader, start_of(cluster, second)), (second, Offset::ZERO));
+    assert!(damaged < deleted);
+    assert!(cluster.unrepaired().is_some(), "this starts a scrub");
+    pass(cluster, 10_000);
+    assert_eq!(ledger(cluster).state.leader, second);
+    assert!((damaged.plus(1)..=deleted).contains(&start_of(cluster, second)));
+    cluster.after(0, Action::Client(cluster.clients.count() - 1));
+    finish(cluster);
+    assert!(!ledger(cluster).was_skipped());
 }

@@ -1,7 +1,6 @@
 //! Bytes that go bad at rest. Only the process sees them; the audit reads what was written.
 
 use bytes::Bytes;
-use corelog_core::id::TopicPartition;
 
 use super::{Disk, Inode, Name};
 
@@ -20,12 +19,6 @@ impl Disk {
     /// Adds a defect to a file that exists.
     pub fn add_defect(&mut self, defect: Defect) {
         self.defects.push((self.find(defect.name).expect("the file exists"), defect));
-    }
-
-    /// Makes a partition's segments readable again, as they were written.
-    pub fn remove_defects(&mut self, partition: TopicPartition) {
-        let is_removed = |name| matches!(name, Name::Segment(id) if id.partition == partition);
-        self.defects.retain(|(_, one)| !is_removed(one.name));
     }
 
     /// The defects of the files that still exist.

@@ -76,16 +76,6 @@ impl Disk {
         })
     }
 
-    /// Gives a segment's torn sectors their old bytes, as a backup would.
-    pub fn restore_torn(&mut self, segment: SegmentId) {
-        let inode = self.find(Name::Segment(segment)).expect("the segment exists");
-        let file = self.files.entry(inode).or_default();
-        while let Some(sector) = file.torn.pop() {
-            sector.undo(&mut file.view);
-            sector.undo(&mut file.stable);
-        }
-    }
-
     /// [`read`](Self::read) with the old bytes of torn sectors.
     #[must_use]
     pub fn read_as_written(&self, inode: Inode, at: u64, len: u64) -> Bytes {

@@ -4,10 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use bytes::Bytes;
-use corelog_core::id::Offset;
-use corelog_core::record::{BatchHeader, Records, split};
+use corelog_core::id::{Offset, ProducerId};
+use corelog_core::record::{BatchHeader, Marker, Records, TransactionEnd, split};
 
 use super::source::{Source, header_of, is_copied};
+use crate::sim::batch::fingerprint;
+use crate::sim::excuse::Excuse;
 use crate::sim::model::{Check, Read};
 
 /// Keys and values by offset.
@@ -32,8 +34,14 @@ pub(super) struct Ledger {
     /// The seal's abort markers and the other local batches that were read.
     pub(super) aborts: BTreeSet<Offset>,
     pub(super) others: BTreeSet<Offset>,
+    /// Those of `aborts` that commit instead. A leader that has lost a marker takes the outcome
+    /// from the object store.
+    pub(super) commits: BTreeMap<Offset, ProducerId>,
     /// The committed records that the last scan has found.
     pub(super) scanned: Contents,
+    /// Fingerprints of the keys of local records that an election may or may not have lost, and of
+    /// lost records that compaction may have kept in place of earlier ones.
+    pub(super) doubtful: BTreeSet<u64>,
 }
 
 pub(super) fn require(holds: bool, why: impl FnOnce() -> String) -> Check {
@@ -49,6 +57,24 @@ fn add_records(contents: &mut Contents, batch: &[u8]) {
 }
 
 impl Ledger {
+    /// Forgets the records from this offset on.
+    pub(super) fn truncate(&mut self, from: Offset) {
+        self.copied = self.copied.min(from);
+        self.aborts.split_off(&from);
+        self.commits.split_off(&from);
+        self.others.split_off(&from);
+        let is_lost = |batch: &mut Bytes| header_of(batch).next_offset() > from;
+        let lost = Vec::from_iter(self.written.extract_if(.., is_lost));
+        lost.iter().for_each(|batch| self.doubt(batch));
+    }
+
+    /// A local batch may be in the log or not.
+    pub(super) fn doubt(&mut self, batch: &[u8]) {
+        let mut records = Contents::new();
+        add_records(&mut records, batch);
+        self.doubtful.extend(records.values().map(|(key, _)| fingerprint(key)));
+    }
+
     /// The offset of the first batch that was not copied.
     fn seal(&self) -> Option<Offset> {
         self.aborts.first().into_iter().chain(self.others.first()).min().copied()
@@ -61,6 +87,7 @@ impl Ledger {
         for frame in split(&read.bytes) {
             let (header, batch) = frame.map_err(|error| format!("M1: {error}"))?;
             self.check_batch(&header, source)?;
+            self.check_commit(&header, &batch, source)?;
             let end = *next.insert(header.next_offset());
             skipped.extend(aborted.extract_if(.., |(_, first)| *first < end).map(|one| one.0));
             if header.is_control() {
@@ -86,7 +113,7 @@ impl Ledger {
         } else {
             require(self.may_be_sealed, || format!("M3: {header:?} precedes the seal"))?;
             match header.producer_id.is_mirrored() {
-                true if self.aborts_deleted(header, source) => true,
+                true if Excuse::LateAbort.covers(self.aborts_deleted(header, source)) => true,
                 true => self.aborts.insert(header.base_offset),
                 false => self.others.insert(header.base_offset),
             };
@@ -98,6 +125,19 @@ impl Ledger {
         let pair = self.aborts.last().zip(self.others.first());
         require(pair.is_none_or(|(abort, other)| abort < other), || {
             format!("M4: an abort follows a local batch: {pair:?}")
+        })
+    }
+
+    /// M1: a local marker commits a copied transaction only if the source does.
+    fn check_commit(&mut self, header: &BatchHeader, batch: &Bytes, source: &Source) -> Check {
+        let BatchHeader { base_offset, producer_id, .. } = *header;
+        let marker = Marker::of(header, batch).filter(|_| self.aborts.contains(&base_offset));
+        if marker.is_none_or(|marker| marker.end == TransactionEnd::Aborted) {
+            return Ok(());
+        }
+        self.commits.insert(base_offset, producer_id);
+        require(source.commits(producer_id, self.seal().unwrap_or_default()), || {
+            format!("M1: the source does not commit the transaction of {header:?}")
         })
     }
 
@@ -113,20 +153,27 @@ impl Ledger {
     /// the local producer's.
     pub(super) fn check_scan(&self, start: Offset, source: &Source) -> Check {
         let seal = self.seal().ok_or("M5: the log has no local batch")?;
-        // The seal's markers may have been purged unread: then the copy ends earlier.
-        let mut ends = source.bases(self.copied..seal).filter(|_| self.purges_at_once);
-        match ends.any(|end| self.check_prefix(start..end, source).is_ok()) {
-            true => Ok(()),
-            false => self.check_prefix(start..seal, source),
-        }
+        self.check_prefix(start..seal, source).or_else(|why| {
+            // The seal's markers may have been purged unread: then the copy ends earlier.
+            let mut ends = source.bases(self.copied..seal).filter(|_| self.purges_at_once);
+            let fits = ends.any(|end| self.check_prefix(start..end, source).is_ok());
+            require(Excuse::PurgedAtOnce.covers(fits), || why)
+        })
     }
 
     fn check_prefix(&self, Range { start, end: seal }: Range<Offset>, source: &Source) -> Check {
         let mut expected = Contents::new();
-        let batches = source.committed(seal).into_iter().chain(&self.written);
+        let batches = source.committed(seal, self.commits.values().copied());
+        let batches = batches.into_iter().chain(&self.written);
         batches.for_each(|batch| add_records(&mut expected, batch));
         let [expected, found] = [&expected, &self.scanned].map(|all| self.lasting(all, start));
-        let differs = |at: &&Offset| expected.get(*at) != found.get(*at);
+        let is_doubtful = |(key, _): &(Vec<u8>, _)| self.doubtful.contains(&fingerprint(key));
+        let differs = |at: &&Offset| {
+            let (expected, found) = (expected.get(*at), found.get(*at));
+            expected != found
+                && !Excuse::LostMirrorKeys
+                    .covers(expected.into_iter().chain(found).all(is_doubtful))
+        };
         let Some(at) = expected.keys().chain(found.keys()).find(differs) else { return Ok(()) };
         let check = if *at < seal { "M1" } else { "M5" };
         Err(format!("{check}: offset {at} has {:?}, not {:?}", found.get(at), expected.get(at)))

@@ -22,6 +22,7 @@ use corelog_core::record::{BatchBuilder, Codec, Marker, NewRecord, Sequence, Tra
 
 use self::ledger::{Ledger, require};
 use self::source::{Source, header_of};
+use crate::sim::excuse::Excuse;
 use crate::sim::model::{Check, Read};
 use crate::sim::rng::Rng;
 use crate::sim::workload::Answer;
@@ -97,6 +98,9 @@ pub(crate) struct Mirror {
     position: Offset,
     /// The local batch that is retried until it is acknowledged.
     unacknowledged: Option<Append>,
+    /// The local producer's next sequence, in an epoch that counts the log's losses.
+    sequence: i32,
+    losses: usize,
     is_scanning: bool,
     /// The purged offset at the first read of a scan.
     purged: Option<Offset>,
@@ -129,6 +133,8 @@ impl Mirror {
             end: Offset::ZERO,
             position: Offset::ZERO,
             unacknowledged: None,
+            sequence: 0,
+            losses: 0,
             is_scanning: false,
             purged: None,
         }
@@ -190,11 +196,12 @@ impl Mirror {
 
     /// The local producer has the id and the sequences of one of the source's.
     fn write(&mut self, timestamp: Timestamp) -> Request {
-        let (partition, sequence) = (self.partition, 3 * self.ledger.written.len() as i32);
+        let (partition, sequence, epoch) = (self.partition, self.sequence, self.losses as i16);
         let append = self.unacknowledged.get_or_insert_with(|| {
             let builder = BatchBuilder::new(Codec::None);
-            let mut builder = builder.producer(ProducerId(0), ProducerEpoch(0), Sequence(sequence));
-            for text in (sequence..sequence + 3).map(|number| format!("local {number}")) {
+            let mut builder =
+                builder.producer(ProducerId(0), ProducerEpoch(epoch), Sequence(sequence));
+            for text in (sequence..sequence + 3).map(|number| format!("local {epoch}.{number}")) {
                 let text = Some(text.as_bytes());
                 builder.append(NewRecord { timestamp, key: text, value: text, headers: &[] });
             }
@@ -213,6 +220,24 @@ impl Mirror {
         self.sent = Sent::Read;
         let parts = [part].into();
         Request::Fetch(Fetch { max_bytes, min_bytes: 0, deadline, isolation, parts, reader })
+    }
+
+    /// Takes the first lost offset of each loss of the log so far, and the lost keys of a compacted
+    /// log. The clients go on from there, and all that is before it must stay. Returns whether
+    /// there was a new loss.
+    pub(crate) fn follow_losses(
+        &mut self,
+        all: &[Offset],
+        keys: impl Iterator<Item = u64>,
+    ) -> bool {
+        let known = std::mem::replace(&mut self.losses, all.len());
+        let Some(&from) = all[known..].iter().min() else { return false };
+        (self.end, self.position) = (self.end.min(from), self.position.min(from));
+        (self.sequence, self.is_scanning) = (0, false);
+        self.ledger.truncate(from);
+        self.ledger.doubtful.extend(keys);
+        self.unacknowledged.take().iter().for_each(|append| self.ledger.doubt(&append.batch));
+        true
     }
 
     /// A replica has had this log start offset.
@@ -263,6 +288,7 @@ impl Mirror {
                 stamp(&mut batch, base, LeaderEpoch(0));
                 self.end = header_of(&batch).next_offset();
                 self.ledger.written.push(batch.into());
+                self.sequence += 3;
             }
             Sent::Marker => {
                 require(self.ledger.may_be_sealed, || format!("M3: a marker gets offset {base}"))?;
@@ -295,7 +321,8 @@ impl Mirror {
     fn on_read(&mut self, read: &Read) -> Result<Option<MirrorPath>, String> {
         self.check_start(Offset(read.start))?;
         let is_overtaken = read.purged > self.position.max(*self.purged.get_or_insert(read.purged));
-        self.is_scanning &= !(is_overtaken && self.ledger.purges_at_once);
+        self.is_scanning &= !Excuse::PurgedAtOnce
+            .covers(self.is_scanning && is_overtaken && self.ledger.purges_at_once);
         self.position = self.ledger.read(read, &self.source)?.unwrap_or(self.position);
         self.end = self.end.max(Offset(read.high));
         if !self.is_scanning || self.position < self.end {

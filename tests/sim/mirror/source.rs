@@ -71,8 +71,12 @@ impl Source {
         self.0.contains_key(&base).then(|| Vec::from_iter(batches).concat())
     }
 
-    /// The committed batches of the prefix below `end`.
-    pub(super) fn committed(&self, end: Offset) -> Vec<&Bytes> {
+    /// The committed batches of the prefix below `end`, if `commits` then end their transactions.
+    pub(super) fn committed(
+        &self,
+        end: Offset,
+        commits: impl Iterator<Item = ProducerId>,
+    ) -> Vec<&Bytes> {
         let (mut committed, mut open) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
         for (_, (header, batch)) in self.0.range(..end) {
             if let Some(marker) = Marker::of(header, batch) {
@@ -86,7 +90,15 @@ impl Source {
                 committed.push(batch);
             }
         }
+        committed.extend(commits.filter_map(|producer| open.remove(&producer)).flatten());
         committed
+    }
+
+    /// Whether the transaction that a producer has open at `offset` commits.
+    pub(super) fn commits(&self, producer: ProducerId, offset: Offset) -> bool {
+        let mut own = self.0.range(offset..).filter(|(_, one)| one.0.producer_id == producer);
+        let marker = own.find_map(|(_, (header, batch))| Marker::of(header, batch));
+        marker.is_some_and(|marker| marker.end == TransactionEnd::Committed)
     }
 
     /// The end of a producer's last batch below `end`.

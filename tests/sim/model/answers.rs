@@ -9,6 +9,7 @@ use corelog_core::log::{EpochEnd, ReadError};
 use corelog_core::record::batch::split;
 
 use super::{Check, Known, Model, TopicState, Uid};
+use crate::sim::excuse::Excuse;
 
 /// What a read of one partition gave.
 #[derive(Clone)]
@@ -57,7 +58,7 @@ impl Model {
         let is_steady = self.is_steady(partition, known);
         let outcome = match result {
             // It may have been cut off since.
-            Ok(_) if !is_steady => {
+            Ok(_) if Excuse::DuringTruncation.covers(!is_steady) => {
                 self.batch(uid).lost = true;
                 Ok(())
             }
@@ -150,7 +151,7 @@ impl Model {
     ) -> Result<i64, String> {
         let partition = part.partition;
         let context = |why: String| format!("read of {partition:?} at {}: {why}", part.offset);
-        if !self.is_steady(partition, known) {
+        if Excuse::DuringTruncation.covers(!self.is_steady(partition, known)) {
             return self.read_across(part, known, result).map_err(context);
         }
         match result {
@@ -172,14 +173,14 @@ impl Model {
         }
         self.in_epoch(part.partition, part.epoch)?;
         self.follows(part, known, read)?;
-        let mut next = None;
-        let mut count = 0;
+        let (mut next, mut count) = (None, 0);
+        let is_rescued = self.excuses.rescued.contains(&part.partition);
         for batch in split(&read.bytes) {
             let (header, bytes) = match batch {
                 Ok(batch) => batch,
                 // A client finds it by the checksum. A write that fails may tear the block that it
                 // writes again, under a reader.
-                Err(_) if self.excuses.lost || self.excuses.offline(part.partition) => {
+                Err(_) if self.may_be_torn(part.partition) => {
                     return Ok(part.offset.0);
                 }
                 Err(error) => return Err(error.to_string()),
@@ -193,7 +194,7 @@ impl Model {
                 None => base <= part.offset.0,
             };
             let end = match self.observe(part.partition, &bytes) {
-                Err(_) if self.excuses.lost || self.excuses.rescued.contains(&part.partition) => {
+                Err(_) if Excuse::TornRead.covers(is_rescued || self.excuses.lost) => {
                     return Ok(part.offset.0);
                 }
                 observed => observed?,
@@ -210,6 +211,11 @@ impl Model {
         let log = self.logs.entry(part.partition).or_default();
         log.high = log.high.max(read.high);
         Ok(next.unwrap_or(part.offset.0))
+    }
+
+    /// Whether a failed write or barrier may have torn the bytes of a response.
+    pub(super) fn may_be_torn(&self, partition: TopicPartition) -> bool {
+        Excuse::TornRead.covers(self.excuses.lost || self.excuses.offline(partition))
     }
 
     /// Whether a batch of a copy comes next, behind offsets that no record has.
@@ -237,14 +243,14 @@ impl Model {
                 let may_start = if expires { i64::MAX } else { may_start };
                 let outside = part.offset.0 > high || part.offset.0 < start.0;
                 let starts = (known.start..=may_start).contains(&start.0)
-                    || (start.0 == 0 && self.has_tiers);
+                    || Excuse::UnknownLogStart.covers(start.0 == 0 && self.has_tiers);
                 (outside || newer) && starts && end.0 >= high
             }
             ReadError::FencedEpoch => part.epoch.is_some_and(|epoch| epoch < current),
             ReadError::UnknownEpoch => part.epoch.is_some_and(|epoch| epoch > current),
             // The files of a topic go while the last answers are on their way.
             ReadError::Offline => self.excuses.offline(part.partition) || gone,
-            ReadError::Damaged => self.excuses.lost,
+            ReadError::Damaged => Excuse::TornRead.covers(self.excuses.lost),
             ReadError::NotLeader | ReadError::MovedToRemote | ReadError::Immovable => false,
             ReadError::Remote | ReadError::OffsetNotAvailable => self.has_tiers,
             ReadError::Moved => self.was_moving(part.partition, known.wall),
@@ -273,17 +279,18 @@ impl Model {
             }
         };
         let offset = found.record.map(|(offset, _)| offset.0);
-        let high = known.high;
+        let (high, is_compacted) = (known.high, self.compacted(partition).is_some());
+        let unchecked = |applies| Excuse::UncheckedLookup.covers(applies);
         self.in_epoch(partition, lookup.epoch)?;
         let right = match lookup.target {
             Target::Earliest | Target::EarliestLocal => {
                 self.starts(partition, known.start, offset.unwrap_or(-1))?;
                 let first = self.first_epoch(partition);
                 let unsure = knowledge == Knowledge::Partial || self.is_copied(partition);
-                offset >= Some(known.start) && (unsure || found.epoch.0 == first)
+                offset >= Some(known.start) && (found.epoch.0 == first || unchecked(unsure))
             }
             // Its epochs are not this broker's.
-            Target::EpochEnd(_) if self.is_copied(partition) => true,
+            Target::EpochEnd(_) if unchecked(self.is_copied(partition)) => true,
             Target::EpochEnd(asked) => {
                 let end = offset.map(|end| EpochEnd { epoch: found.epoch, end: Offset(end) });
                 self.may_end(partition, asked, end, known, knowledge)
@@ -295,15 +302,12 @@ impl Model {
                 log.high = log.high.max(offset.unwrap_or(0));
                 offset.is_some_and(|offset| offset >= high) && current
             }
-            Target::At(_) | Target::MaxTimestamp if self.compacted(partition).is_some() => true,
-            Target::At(time) => {
-                let wanted = |at: i64| at >= time.0;
-                self.is_first(partition, high, knowledge, found, wanted)
-            }
+            Target::At(_) | Target::MaxTimestamp if unchecked(is_compacted) => true,
+            Target::At(time) => self.is_first(partition, high, knowledge, found, |at| at >= time.0),
             Target::MaxTimestamp => {
                 // Deleted records are found too, as in Kafka, while their segment is there.
                 let unsure = knowledge == Knowledge::Partial || known.start > 0;
-                unsure || self.is_newest(partition, high, found)
+                self.is_newest(partition, high, found) || unchecked(unsure)
             }
         };
         let told = || format!("{lookup:?} told {found:?}, {known:?}");

@@ -10,6 +10,7 @@ use corelog_core::record::batch::crc_matches;
 use corelog_core::record::records::{Record, Records};
 
 use super::{Batch, Check, Model, Uid};
+use crate::sim::excuse::Excuse;
 
 /// The header of each record of a compacted topic that says which batch it is of.
 pub const UID: &str = "u";
@@ -105,7 +106,8 @@ impl Model {
             // A tombstone behind it may have come and gone without anybody's knowledge.
             let unseen = self.batches.values().filter(|batch| batch.partition == partition);
             let unseen = unseen.filter(|batch| batch.stored.is_none());
-            if !{ unseen }.any(|batch| batch.had(&key, self.wall, retention)) {
+            let may_be_deleted = { unseen }.any(|batch| batch.had(&key, self.wall, retention));
+            if !Excuse::UnseenTombstone.covers(may_be_deleted) {
                 return Err(format!("{key:?} of {partition:?} has lost its latest, at {offset}"));
             }
         }

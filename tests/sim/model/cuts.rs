@@ -7,6 +7,7 @@ use corelog_core::log::ReadError;
 use corelog_core::record::batch::split;
 
 use super::{Check, Known, Log, Model, Read};
+use crate::sim::excuse::Excuse;
 
 /// How often a log was cut, and whether it is being cut.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -158,11 +159,11 @@ impl Model {
         for batch in split(&read.bytes) {
             let (header, bytes) = match batch {
                 Ok(batch) => batch,
-                Err(_) if self.excuses.lost || self.excuses.offline(part.partition) => break,
+                Err(_) if self.may_be_torn(part.partition) => break,
                 Err(error) => return Err(error.to_string()),
             };
             match self.recognise(part.partition, &header, &bytes) {
-                Err(_) if self.excuses.lost => break,
+                Err(_) if Excuse::TornRead.covers(self.excuses.lost) => break,
                 recognised => _ = recognised?,
             }
             let base = header.base_offset.0;

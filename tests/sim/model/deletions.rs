@@ -8,6 +8,7 @@ use corelog_core::log::ReadError;
 use corelog_core::record::{BatchHeader, Records};
 
 use super::{Batch, Check, Knowledge, Known, Model, TopicState};
+use crate::sim::excuse::Excuse;
 
 impl Model {
     /// Where some client knows that a log starts.
@@ -57,7 +58,7 @@ impl Model {
     pub(super) fn starts(&mut self, partition: TopicPartition, known: i64, start: i64) -> Check {
         let log = self.logs.entry(partition).or_default();
         // A log reports 0 from when tiering is turned on until it has read its remote manifest.
-        if start < known && !(start == 0 && self.has_tiers) {
+        if start < known && !Excuse::UnknownLogStart.covers(start == 0 && self.has_tiers) {
             return Err(format!("{partition:?} starts at {start}, not {known}"));
         }
         if start > log.may_start {
@@ -88,7 +89,7 @@ impl Model {
         let partition = deletion.partition;
         let live = TopicState::Live;
         let gone = self.state(partition) != live || known.state != live;
-        if !self.is_steady(partition, known) {
+        if Excuse::DuringTruncation.covers(!self.is_steady(partition, known)) {
             return Ok(());
         }
         let wanted = wanted(deletion).unwrap_or(known.high);
@@ -107,8 +108,8 @@ impl Model {
             Err(_) => false,
         };
         let log = self.logs.entry(partition).or_default();
-        // What fails with its disk may be found done at the next start.
-        if !matches!(result, Err(ReadError::Offline)) {
+        // What fails with its disk, or because the log leaves its shard, may be found done later.
+        if !matches!(result, Err(ReadError::Offline | ReadError::Moved)) {
             log.deletions = log.deletions.saturating_sub(1);
         }
         if log.deletions == 0 && result.is_ok() {

@@ -7,6 +7,7 @@ use corelog_core::log::EpochEnd;
 use corelog_core::metadata::Image;
 
 use super::{Check, Knowledge, Known, Model, Read};
+use crate::sim::excuse::Excuse;
 
 impl Model {
     /// The leader epoch of a partition.
@@ -114,7 +115,7 @@ impl Model {
         let parted = end.epoch < last || end.end < part.offset;
         let may_end = self.may_end(part.partition, last, Some(end), known, Knowledge::Partial);
         // A copy has no record of this broker's epoch, which it is in until it gets more.
-        let may_end = may_end || self.is_copied(part.partition);
+        let may_end = may_end || Excuse::UncheckedLookup.covers(self.is_copied(part.partition));
         let right = parted && read.bytes.is_empty() && may_end;
         if right { Ok(()) } else { Err(format!("{end:?} told after {last:?}")) }
     }

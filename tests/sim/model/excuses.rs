@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use corelog_core::id::TopicPartition;
 
+use crate::sim::excuse::Excuse;
+
 /// Which errors the faults of a run excuse.
 #[derive(Clone, Debug, Default)]
 pub struct Excuses {
@@ -28,12 +30,13 @@ impl Excuses {
     #[must_use]
     pub fn offline(&self, partition: TopicPartition) -> bool {
         let may_fail = self.offline && self.exposed.contains(&partition);
-        may_fail || self.rescued.contains(&partition) || self.absent.contains(&partition)
+        let is_away = self.rescued.contains(&partition) || self.absent.contains(&partition);
+        Excuse::OfflinePartition.covers(may_fail || is_away)
     }
 
     /// Whether this partition may find its disk full.
     #[must_use]
     pub fn full(&self, partition: TopicPartition) -> bool {
-        self.full && self.exposed.contains(&partition)
+        Excuse::FullDisk.covers(self.full && self.exposed.contains(&partition))
     }
 }

@@ -37,6 +37,7 @@ pub use self::excuses::Excuses;
 use self::moves::Places;
 pub use self::producers::Remembered;
 pub use self::retention::Retention;
+use crate::sim::excuse::Excuse;
 
 /// `Err` says which promise is broken.
 pub type Check = Result<(), String>;
@@ -316,6 +317,7 @@ impl Model {
                 debug_assert_eq!((batch.partition, batch.stored), (*partition, Some(base)));
                 batch.stored = None;
                 batch.lost = true;
+                Excuse::CachedWrites.count();
             }
         }
     }

@@ -11,6 +11,7 @@ use corelog_core::metadata::Image;
 use corelog_core::metadata::record::DirectoryId;
 
 use super::{Check, Known, Model, TopicState};
+use crate::sim::excuse::Excuse;
 
 /// Milliseconds after the end of a move by which every shard knows of it.
 const JUST_NOW: i64 = 100;
@@ -121,7 +122,7 @@ impl Model {
     fn may_not_move(&self, partition: TopicPartition, to: DirectoryIndex) -> bool {
         let (excuses, to) = (&self.excuses, &self.places.used[usize::from(to.0)]);
         let there = (excuses.offline || excuses.full) && self.places.with_faults.contains(to);
-        there || excuses.offline(partition) || excuses.full(partition)
+        Excuse::FailedMove.covers(there) || excuses.offline(partition) || excuses.full(partition)
     }
 
     /// A move is given up; whether a fault excuses that.

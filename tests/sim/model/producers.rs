@@ -6,6 +6,7 @@ use corelog_core::id::{Offset, ProducerEpoch, ProducerId, TopicPartition};
 use corelog_core::record::ProducerFields;
 
 use super::{Model, Uid};
+use crate::sim::excuse::Excuse;
 
 /// How many batches of a producer a partition knows again.
 const KNOWN_AGAIN: usize = 5;
@@ -30,6 +31,7 @@ impl Remembered {
     /// The batches that must be known again.
     pub fn known(&self) -> impl Iterator<Item = &(Uid, ProducerFields, Offset)> {
         let forgotten = (self.batches.len() + self.vanished).saturating_sub(KNOWN_AGAIN);
+        Excuse::DisplacedBatches.covers(forgotten > 0 || self.unseen);
         self.batches.iter().skip(forgotten)
     }
 }

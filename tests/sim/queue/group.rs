@@ -40,6 +40,8 @@ pub(super) struct Group {
     /// The operator's step that has not succeeded yet.
     pub(super) change: Option<Change>,
     state_epoch: i32,
+    /// Whether the operator has begun to reset or delete the group after its creation.
+    pub(super) was_changed: bool,
     pub(super) was_deleted: bool,
     /// Whether a request of the operator may still take effect.
     pub(super) has_stray_request: bool,
@@ -72,8 +74,8 @@ impl Membership {
 impl Group {
     pub(super) fn new(key: ShareKey, has_members: bool) -> Group {
         let change = (!has_members).then_some(Change::Reset);
-        let (was_deleted, has_stray_request) = (false, false);
-        Group { key, has_members, change, state_epoch: 0, was_deleted, has_stray_request }
+        let (state_epoch, was_changed, was_deleted, has_stray_request) = Default::default();
+        Group { key, has_members, change, state_epoch, was_changed, was_deleted, has_stray_request }
     }
 
     /// Whether a stray request may reset the group at any time. State epochs fence a late

@@ -27,6 +27,7 @@ use super::listing::{Listing, Parsed};
 use super::plan::{COPY_DISABLE, is_set, may_tier};
 use super::store::Fate;
 use crate::sim::batch::Batch;
+use crate::sim::excuse::Excuse;
 use crate::sim::model::Check;
 use crate::sim::world::env::Env;
 use crate::sim::world::node::{Node, WALL};
@@ -134,10 +135,14 @@ impl Replica {
         }
         let from = old.map_or(Position::default(), |old| old.end.position);
         let bytes = node.read_pieces(&log.pieces_from(from));
-        let Some(Ok(new)) = bytes.as_ref().map(Batch::parse_all) else { return Ok(()) };
+        let Some(Ok(new)) = bytes.as_ref().map(Batch::parse_all) else {
+            Excuse::TornRead.count();
+            return Ok(());
+        };
         for batch in new.into_iter().map(Rc::new) {
             // A repair copies deleted batches as they are.
             if batch.end() <= view.start && history.has_in_other_epoch(&batch) {
+                Excuse::DeletedBatchEpoch.count();
                 continue;
             }
             history.add(&batch, self.batches.last().map(Rc::as_ref), wall)?;
@@ -364,7 +369,8 @@ fn lag((log, role): (&Log, Role), history: &History, has_backups: bool) -> Optio
     let is_beyond = is_set(configs, COPY_DISABLE)
         && matches!(role, Role::Follower { .. })
         && log.known_start().is_none();
-    if start < local && !is_beyond && (!is_tiered || listed.start > start || listed.end < local) {
+    let is_missing = start < local && (!is_tiered || listed.start > start || listed.end < local);
+    if is_missing && !Excuse::NoUploads.covers(is_beyond) {
         return Some(format!("{start}..{local} is not local, and {listed:?} is listed"));
     }
     // A transaction that stays open holds back the uploads.

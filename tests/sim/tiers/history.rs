@@ -10,6 +10,7 @@ use corelog_core::id::{LeaderEpoch, Offset};
 use super::listing::Listing;
 use super::plan::{Configs, may_drop};
 use crate::sim::batch::{Batch, Record, resolve};
+use crate::sim::excuse::Excuse;
 use crate::sim::model::Check;
 
 /// The most by which two clocks differ.
@@ -36,6 +37,8 @@ pub(super) struct History {
     pub(super) deletable: Offset,
     /// Whether a rollback of a disk has lost committed records.
     pub(super) was_rolled_back: bool,
+    /// Whether the operator has skipped damage.
+    pub(super) was_skipped: bool,
     /// The last epoch in which a replica has reported that it differs from the store.
     pub(super) diverged_in: Option<LeaderEpoch>,
     written: BTreeMap<(LeaderEpoch, Offset), Written>,
@@ -55,6 +58,11 @@ impl History {
         self.was_rolled_back || may_drop(&self.configs)
     }
 
+    /// Whether a batch stands in for records that the operator has dropped.
+    fn is_substitute(&self, batch: &Batch) -> bool {
+        self.was_skipped && batch.is_substitute()
+    }
+
     /// The listing, if its objects are part of the log.
     pub(super) fn tiered(&self) -> Option<&Listing> {
         self.listing.as_ref().filter(|listing| listing.is_tiered())
@@ -65,9 +73,11 @@ impl History {
         if self.written.contains_key(&batch.id()) {
             return Ok(());
         }
-        if let Some(Listing { manifest, .. }) = self.tiered().filter(|_| !self.may_diverge())
+        if let Some(Listing { manifest, .. }) = self.tiered()
             && batch.base() < manifest.log.end
             && batch.id().0 >= manifest.claim.epoch
+            && !Excuse::UnheldLeader.covers(self.may_diverge())
+            && !self.is_substitute(batch)
         {
             return Err(format!("T4: {:?} is appended below {}", batch.id(), manifest.log.end));
         }
@@ -159,7 +169,8 @@ impl History {
             self.check_backup(&new)?;
         } else if !self.may_start_at(start, wall) {
             return Err(format!("T2: the manifest starts at {start}, not {}", self.deletable));
-        } else if may_drop(&self.configs) {
+        } else if Excuse::MayTurnTieringOff.covers(may_drop(&self.configs) && end > self.deletable)
+        {
             self.deletable = self.deletable.max(end);
         }
         self.listing = Some(new);
@@ -169,11 +180,15 @@ impl History {
     /// T3: the listed batches are committed, lie on one branch, and have the manifest's epochs.
     fn check_committed(&self, listing: &Listing) -> Check {
         let (log, is_compacted) = (&listing.manifest.log, self.is_compacted());
-        if let Some(gap) = listing.gap().filter(|_| !is_compacted) {
+        if let Some(gap) = listing.gap().filter(|_| !is_compacted && !self.was_skipped) {
             return Err(format!("T3: no listed batch has offset {gap}"));
         }
         let mut previous = None;
         for batch in &listing.batches {
+            if self.is_substitute(batch) {
+                previous = None;
+                continue;
+            }
             let written = self.written.get(&batch.id()).filter(|one| one.is_committed);
             let Some(written) = written.filter(|one| batch.is_copy_of(&one.batch, is_compacted))
             else {
@@ -192,7 +207,7 @@ impl History {
 
     /// T5: a compacted log's backup replays to the state that the log had at the backup's end.
     fn check_backup(&self, listing: &Listing) -> Check {
-        let is_checked = self.is_compacted() && !self.is_forked;
+        let is_checked = self.is_compacted() && !self.was_skipped;
         let Some(last) = listing.batches.last().filter(|_| is_checked) else { return Ok(()) };
         let branch = successors(self.written.get(&last.id()), |one| self.written.get(&one.parent?));
         let mut branch = Vec::from_iter(branch.map(|one| one.batch.clone()));
@@ -206,10 +221,10 @@ impl History {
         let (found, expected) = (state(&listing.batches), state(&branch));
         let keys = expected.keys().chain(found.keys());
         match keys.map(|key| (found.get(key), expected.get(key))).find(|(a, b)| a != b) {
-            Some((found, expected)) => {
+            Some((found, expected)) if !Excuse::CompactedBeforeLoss.covers(self.is_forked) => {
                 Err(format!("T5: at {} the backup has {found:?}, not {expected:?}", last.end()))
             }
-            None => Ok(()),
+            _ => Ok(()),
         }
     }
 }

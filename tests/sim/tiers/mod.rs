@@ -140,6 +140,15 @@ impl Tiering {
         self.audit.histories.entry(partition).and_modify(|one| one.was_rolled_back = true);
     }
 
+    pub(crate) fn stop_catalog(&mut self, broker: BrokerId) {
+        self.host(broker).is_stopping = true;
+    }
+
+    /// The operator is about to drop damaged records of this partition.
+    pub(crate) fn on_skip(&mut self, partition: TopicPartition) {
+        self.audit.histories.entry(partition).and_modify(|one| one.was_skipped = true);
+    }
+
     /// Whether a replica has reported an excused divergence from the store in this epoch.
     pub(crate) fn needs_reclaim(&self, partition: TopicPartition, epoch: LeaderEpoch) -> bool {
         let history = self.audit.histories.get(&partition);
@@ -150,7 +159,7 @@ impl Tiering {
     pub(crate) fn on_event(&mut self, broker: BrokerId, event: &Event) {
         match event {
             Event::Request(_, Request::Delete(delete)) => self.audit.on_delete(&delete.parts),
-            Event::Stop(_) => self.host(broker).is_stopping = true,
+            Event::Stop(_) => self.stop_catalog(broker),
             _ => {}
         }
     }

@@ -5,6 +5,7 @@ use corelog_core::id::{DirectoryIndex, TopicPartition};
 
 use super::{Step, World, broken};
 use crate::sim::disk::{Disk, Name};
+use crate::sim::excuse::Excuse;
 use crate::sim::model::TopicState;
 
 impl World {
@@ -49,9 +50,6 @@ impl World {
                 Name::Journal(file) if self.node.directories.of(file.shard) != on => false,
                 Name::Journal(file) => file.slot < self.node.geometry.limits.journal_files,
                 Name::Rescue(_) => false,
-                // Where records go by themselves, some may just have gone.
-                Name::Segment(segment) if self.model.lets_go(segment.partition) => true,
-                Name::Segment(segment) | Name::Index(segment) if self.is_compacted(segment) => true,
                 Name::Segment(segment) if self.is_deleted(disk, segment) => false,
                 Name::Segment(segment) if is_cut_off(disk, segment) => false,
                 _ => name.partition().is_none_or(|partition| {
@@ -59,7 +57,13 @@ impl World {
                         || self.model.state(partition) == TopicState::Live
                 }),
             };
-            if !wanted {
+            // Where records go by themselves, some may just have gone.
+            let may_be_going = match name {
+                Name::Segment(segment) if self.model.lets_go(segment.partition) => true,
+                Name::Segment(segment) | Name::Index(segment) => self.is_compacted(segment),
+                _ => false,
+            };
+            if !wanted && !Excuse::FileBeingRemoved.covers(may_be_going) {
                 return broken(format!("{name:?} is left over"));
             }
         }

@@ -35,6 +35,7 @@ use self::directories::Directories;
 use self::env::Env;
 use self::node::{Clock, Node, NodeDue};
 use self::replies::Delivery;
+use crate::sim::excuse::Excuse;
 use crate::sim::model::{Excuses, Model};
 use crate::sim::rng::Rng;
 use crate::sim::scenario::{BatchSizes, Geometry, Plan, Scenario};
@@ -247,15 +248,17 @@ impl World {
             | Notice::PartitionOffline(..) => {
                 let at = self.env.now + self.env.rng.crash.spread(1_000..=8_000_000);
                 self.restart_at.get_or_insert(at);
-                has_faults && self.model.excuses.offline
+                Excuse::DiskFaultNotice.covers(has_faults && self.model.excuses.offline)
             }
-            Notice::DiskFull(_) => has_faults && self.model.excuses.full,
+            Notice::DiskFull(_) => Excuse::FullDisk.covers(has_faults && self.model.excuses.full),
             Notice::DiskFreed { .. } => true,
             Notice::IndexRebuilt(..) => true,
-            Notice::Damaged(..) => has_faults && self.model.excuses.lost,
+            Notice::Damaged(..) => {
+                Excuse::DiskFaultNotice.covers(has_faults && self.model.excuses.lost)
+            }
             Notice::Cluster(_) | Notice::ShareLoss(Loss::Records(..)) => false,
             Notice::ShareLoss(Loss::LogEnd { key, .. }) => {
-                self.workload.queue(key.partition).reuses_offsets
+                Excuse::CachedWrites.covers(self.workload.queue(key.partition).reuses_offsets)
             }
             Notice::Rebalanced(..) | Notice::Expired(_) | Notice::MoreExpired { .. } => true,
             Notice::LimitReached(..) | Notice::Pin(_) | Notice::Remote(..) => true,
@@ -272,13 +275,13 @@ impl World {
             Notice::Uncleanable(..) | Notice::NoSnapshot(SnapshotFault::Unwritten(_)) => {
                 let excuses = &self.model.excuses;
                 let fails = self.env.faults.errors.any();
-                has_faults && (fails || excuses.full || excuses.lost || excuses.offline)
+                let fails = fails || excuses.full || excuses.lost || excuses.offline;
+                Excuse::DiskFaultNotice.covers(has_faults && fails)
             }
             Notice::CoordinatorUnreadable(..) => {
                 self.model.excuses.groups = true;
-                self.model.excuses.offline
-                    || self.model.excuses.lost
-                    || !self.model.excuses.rescued.is_empty()
+                let Excuses { offline, lost, rescued, .. } = &self.model.excuses;
+                Excuse::DiskFaultNotice.covers(*offline || *lost || !rescued.is_empty())
             }
         };
         if excused { Ok(()) } else { broken(format!("{notice:?} of shard {}", shard.0)) }

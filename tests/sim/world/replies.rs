@@ -9,6 +9,7 @@ use corelog_core::log::{BatchCheck, EpochEnd, FileLease, Piece, ReadError};
 
 use super::{Due, Step, World, broken, check};
 use crate::sim::disk::{Inode, Name};
+use crate::sim::excuse::Excuse;
 use crate::sim::model::Read;
 use crate::sim::workload::Answer;
 
@@ -134,7 +135,8 @@ impl World {
                 Held::Memory(memory) => bytes.extend_from_slice(memory),
                 // A write that failed since may have torn what was there.
                 Held::File { segment, .. }
-                    if self.model.excuses.rescued.contains(&segment.partition) =>
+                    if Excuse::TornRead
+                        .covers(self.model.excuses.rescued.contains(&segment.partition)) =>
                 {
                     return Err(ReadError::Offline);
                 }

@@ -14,6 +14,7 @@ use super::node::{End, NodeDue};
 use super::replies::DIRECT;
 use super::tiers::PACE_MS;
 use super::{Due, FIRST, Halt, LoanPath, SPACE_EVERY, Step, World, broken, check};
+use crate::sim::excuse::Excuse;
 use crate::sim::mirror::MirrorPath;
 use crate::sim::model::Excuses;
 use crate::sim::queue::Queue;
@@ -159,7 +160,7 @@ impl World {
         let until = self.env.now + PATIENCE;
         while !self.workload.is_idle() || self.node.is_moving() {
             self.advance()?;
-            if self.env.now > until {
+            if Excuse::StalledByDisk.covers(self.env.now > until) {
                 return Ok(false);
             }
         }
@@ -192,6 +193,7 @@ impl World {
         self.verify_queues()?;
         self.await_idle_queues()?;
         self.await_erasure(|_| Ok(()))?;
+        self.drain_catalog()?;
         if self.stop()? != End::Clean {
             return broken("it does not stop");
         }
@@ -249,6 +251,7 @@ impl World {
                     }
                     _ => false,
                 };
+                let is_excused = Excuse::FailedStart.covers(is_excused);
                 return if is_excused { Ok(false) } else { broken(format!("no start: {error:?}")) };
             }
             if self.env.now > until {
@@ -293,6 +296,7 @@ impl World {
         while self.steps > 0 && self.restart_at.is_none_or(|at| self.env.now < at) {
             self.advance()?;
             if self.node.directories[FIRST].disk.capacity.is_some() && !self.node.has_journals() {
+                Excuse::FullDisk.count();
                 self.workload.excuse_commands(self.env.now);
             }
             check(self.workload.check_prompt(self.env.now))?;
@@ -312,7 +316,8 @@ impl World {
             if self.env.now > until {
                 let has_room = self.node.directories.used().all(|one| one.disk.capacity.is_none());
                 let quiet = self.restart_at.is_none() && has_room;
-                return if quiet { broken("it does not stop") } else { Ok(End::Sudden) };
+                let is_excused = Excuse::StalledByDisk.covers(!quiet);
+                return if is_excused { Ok(End::Sudden) } else { broken("it does not stop") };
             }
             self.advance()?;
         }

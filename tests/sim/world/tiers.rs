@@ -5,6 +5,7 @@ use corelog_core::log::ReadError;
 use corelog_core::metadata::record::LeaderRecovery;
 
 use super::{Answer, Step, World, broken};
+use crate::sim::excuse::Excuse;
 
 /// The shortest task interval.
 pub(super) const PACE_MS: u64 = 300;
@@ -34,7 +35,7 @@ impl World {
             if self.env.tiering.is_none() || !is_pending(&request, &answer) {
                 return Ok(answer);
             }
-            if attempt > ATTEMPTS / 10 && self.has_disk_faults() {
+            if self.gives_up(attempt) {
                 return Err(super::Halt::Crash);
             }
             self.pass(RETRY_US)?;
@@ -55,7 +56,7 @@ impl World {
                     && hosts.iter().any(|host| host.shard.log(id).is_some())
             });
             self.pass(RETRY_US)?;
-            if !is_held || (attempt > ATTEMPTS / 10 && self.has_disk_faults()) {
+            if !is_held || self.gives_up(attempt) {
                 return Ok(!is_held);
             }
         }
@@ -74,7 +75,15 @@ impl World {
         unrest(self).map_or(Ok(()), broken)
     }
 
-    fn has_disk_faults(&self) -> bool {
-        self.env.faults.fills || self.env.faults.errors.any()
+    /// The catalog is a client too. A stop leaves its last command without a response.
+    pub(super) fn drain_catalog(&mut self) -> Step<()> {
+        let Some(tiering) = &mut self.env.tiering else { return Ok(()) };
+        tiering.stop_catalog(self.node.id);
+        self.pass(RETRY_US)
+    }
+
+    fn gives_up(&self, attempt: u32) -> bool {
+        let has_disk_faults = self.env.faults.fills || self.env.faults.errors.any();
+        Excuse::StalledByDisk.covers(attempt > ATTEMPTS / 10 && has_disk_faults)
     }
 }

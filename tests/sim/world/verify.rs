@@ -17,6 +17,7 @@ use corelog_core::record::{BatchBuilder, Codec, NewRecord};
 
 use super::replies::DIRECT;
 use super::{Answer, Step, World, broken, check};
+use crate::sim::excuse::Excuse;
 use crate::sim::model::{Knowledge, Read, Remembered, TopicState, Uid};
 
 /// Microseconds that a request may take when nothing else goes on.
@@ -45,7 +46,7 @@ impl World {
     /// Looks at everything. Partitions that a fault has taken offline are left out.
     pub(super) fn verify(&mut self) -> Step<()> {
         for partition in self.model.partitions(TopicState::Live) {
-            if !self.verify_log(partition)? {
+            if Excuse::UnverifiedLog.covers(!self.verify_log(partition)?) {
                 continue;
             }
             self.verify_lookups(partition)?;

@@ -1,39 +1,33 @@
 //! The true history of one partition, against which its replicas and their responses are checked.
 
+mod losses;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::replace;
+use std::ops::Range;
 use std::rc::Rc;
 
 use corelog_core::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
-use corelog_core::metadata::record::{BrokerId, LeaderRecovery};
+use corelog_core::metadata::record::BrokerId;
 use corelog_core::record::{BatchHeader, Sequence};
 use corelog_core::replica::Role;
 
+use self::losses::Fate;
 use super::replica::{Replica, View};
 use crate::sim::batch::{Batch, resolve};
-use crate::sim::cluster::controller::{Partition, Source};
+use crate::sim::cluster::controller::Partition;
 use crate::sim::cluster::ensure;
 use crate::sim::cluster::plan::{PLAIN, TopicPlan};
+use crate::sim::excuse::Excuse;
 use crate::sim::world::{Step, broken};
 
 /// A batch as its leader has appended it.
 #[derive(Debug)]
 struct Written {
     batch: Rc<Batch>,
-    /// The batch that ends where it begins, if the leader still had that.
+    /// The batch that ends where it begins, unless the leader had deleted that.
     parent: Option<Rc<Batch>>,
-}
-
-/// Why an election may lose the records that a rolled-back disk has lost.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Excuse {
-    None,
-    /// Kafka's controllers elect the last leader when all replicas have crashed.
-    LastLeader,
-    /// They have no eligible leader replicas, or the topic allows unclean elections.
-    NoComparison,
-    /// No other replica had those records.
-    OnlyCopy,
+    fate: Fate,
 }
 
 /// The history of a partition.
@@ -57,13 +51,24 @@ pub(crate) struct Ledger {
     /// The epoch of the last election that was allowed to lose records. The committed batches are
     /// those of the history that begins there.
     pub(crate) unclean_epoch: Option<LeaderEpoch>,
+    /// The last epoch whose leader's log was compared with the committed batches since then.
+    compared_epoch: Option<LeaderEpoch>,
+    /// The highest log start offset of a leader since then.
+    leader_start: Offset,
+    /// The batches that were committed, and that a later leader lacked.
+    pub(crate) lost: Vec<Rc<Batch>>,
+    /// For each leader since the first such election: the first offset that it had lost or lacked.
+    pub(crate) lost_from: Vec<Offset>,
+    /// The damaged offsets that the operator has given up.
+    skipped: Vec<Range<Offset>>,
     /// Replicas that have stayed eligible through that election, with the earlier history.
     forked: BTreeSet<BrokerId>,
     /// Candidates for leadership whose logs are gone.
     pub(crate) wiped: BTreeSet<BrokerId>,
     /// The replica whose disk was rolled back, until it leads or is in sync again.
     pub(crate) stale: Option<BrokerId>,
-    excuse: Excuse,
+    /// Why an election may lose the records that the rollback has taken.
+    excuse: Option<Excuse>,
     /// Whether a rollback has ever excused an election, which may have looked clean.
     pub(crate) was_rolled_back: bool,
     /// The checksum of the batch for which each offset was acknowledged with `acks=all`.
@@ -86,27 +91,22 @@ impl Ledger {
             highest_start: Offset::ZERO,
             sequences,
             unclean_epoch: None,
+            compared_epoch: None,
+            leader_start: Offset::ZERO,
+            lost: Vec::new(),
+            lost_from: Vec::new(),
+            skipped: Vec::new(),
             wiped,
             forked: BTreeSet::new(),
             stale: None,
-            excuse: Excuse::None,
+            excuse: None,
             was_rolled_back: false,
             acknowledged: BTreeMap::new(),
         }
     }
 
-    /// Whether no committed record may ever have been lost.
-    pub(crate) fn is_clean(&self) -> bool {
-        self.unclean_epoch.is_none()
-    }
-
-    /// Whether every replica must remember every producer.
-    pub(crate) fn keeps_producers(&self) -> bool {
-        self.is_clean() && !self.topic.expires()
-    }
-
     pub(crate) fn takes_transactions(&self) -> bool {
-        self.topic.name == PLAIN || self.topic.is_compacted()
+        self.topic.name == PLAIN || self.topic.is_compacted() && !self.topic.is_mirrored()
     }
 
     /// Whether this broker has taken the role of leader in the current epoch.
@@ -121,20 +121,7 @@ impl Ledger {
         state: &Partition,
         is_registered: impl Fn(&BrokerId) -> bool,
     ) {
-        // A reassignment may end before the controller hears of the rollback.
-        if self.stale.is_some_and(|stale| state.replicas == [stale]) && self.end > Offset::ZERO {
-            self.excuse = Excuse::OnlyCopy;
-        }
-        let is_empty = self.wiped.contains(&state.leader) && is_registered(&state.leader);
-        let is_unclean = state.source == Source::AnyReplica || is_empty || self.is_excused(state);
-        if state.leader != self.state.leader && (is_unclean || self.forked.contains(&state.leader))
-        {
-            self.forked = state.eligible.iter().copied().collect();
-            (self.unclean_epoch, self.end) = (Some(state.leader_epoch), Offset::ZERO);
-            self.committed.clear();
-            self.was_rolled_back |= self.is_excused(state);
-            self.wiped.retain(|id| *id != state.leader || !is_empty);
-        }
+        self.note_election(state, &is_registered);
         self.forked.retain(|id| state.eligible.contains(id));
         // Kafka keeps a replica eligible that a reassignment removes, although its log is deleted.
         self.wiped.extend(state.eligible.iter().filter(|id| !state.replicas.contains(id)));
@@ -148,40 +135,6 @@ impl Ledger {
         self.leaders.entry(state.leader_epoch).or_insert((state.leader, None));
         self.state = state.clone();
         self.note_recovery();
-    }
-
-    pub(super) fn on_rollback(&mut self, broker: BrokerId, excuse: Excuse) {
-        self.replicas.remove(&broker);
-        let mut others = self.state.replicas.iter().filter_map(|id| self.replicas.get(id));
-        let has_copy = others.any(|other| {
-            other.view.durable >= self.end && other.last_below(self.end).is_none_or(|b| self.has(b))
-        });
-        self.stale = Some(broker);
-        self.excuse = match excuse {
-            _ if !has_copy && self.end > Offset::ZERO => Excuse::OnlyCopy,
-            _ if self.topic.allows_unclean_election() => Excuse::NoComparison,
-            excuse => excuse,
-        };
-        self.note_recovery();
-    }
-
-    fn is_excused(&self, new: &Partition) -> bool {
-        let elects_stale = self.stale == Some(new.leader);
-        match self.excuse {
-            Excuse::None => false,
-            Excuse::LastLeader => elects_stale && new.source == Source::LastLeader,
-            Excuse::NoComparison => elects_stale,
-            Excuse::OnlyCopy => self.stale.is_some() && new.leader != BrokerId::NONE,
-        }
-    }
-
-    /// A stale replica is checked like any other from when its new process acts in the ISR.
-    pub(super) fn note_recovery(&mut self) {
-        let Partition { replicas, isr, leader, .. } = &self.state;
-        self.stale.take_if(|id| {
-            let has_role = self.replicas.get(id).is_some_and(|one| one.view.role != Role::None);
-            (has_role && isr.contains(id) && *leader != BrokerId::NONE) || !replicas.contains(id)
-        });
     }
 
     /// K1: no offset is acknowledged for two batches.
@@ -205,21 +158,27 @@ impl Ledger {
     }
 
     /// K2 and K3: a batch comes from the leader of its epoch, and follows the same batches in every
-    /// log.
-    pub(super) fn append(&mut self, broker: BrokerId, batch: Batch) -> Step<()> {
+    /// log. The broker's log has `previous_epoch` for the offset before the batch.
+    pub(super) fn append(
+        &mut self,
+        broker: BrokerId,
+        batch: Batch,
+        previous_epoch: LeaderEpoch,
+    ) -> Step<()> {
+        if self.is_substitute(&batch) {
+            return Ok(());
+        }
         let (batch, is_compacted) =
             (self.with_true_epoch(broker, batch), self.topic.is_compacted());
         self.check_first_of_epoch(&batch)?;
-        // A leader cannot tell where a follower diverges below the leader's log start.
-        let leader = self.replicas.get(&self.state.leader).filter(|_| !self.is_clean());
-        let unconfirmed = leader.map_or(Offset::ZERO, |leader| leader.view.start);
-        let replica = self.replicas.entry(broker).or_default();
-        let previous = replica.batches.last().cloned();
+        let previous = self.replicas[&broker].batches.last().cloned();
         if !self.written.contains_key(&batch.id()) {
             let is_leader = self.leaders.get(&batch.id().0).is_some_and(|(id, _)| *id == broker);
             ensure!(is_leader, "K2: the leader of its epoch has not appended {:?}", batch.header);
             let parent = previous.clone().filter(|previous| previous.end() == batch.base());
-            self.written.insert(batch.id(), Written { batch: batch.clone(), parent });
+            let parent = parent.or_else(|| self.ending_at(batch.base(), previous_epoch).cloned());
+            let written = Written { batch: batch.clone(), parent, fate: Fate::Uncommitted };
+            self.written.insert(batch.id(), written);
         }
         let original = &self.written[&batch.id()].batch;
         ensure!(
@@ -229,23 +188,48 @@ impl Ledger {
         let mut missing = original.records.iter().rev().skip(batch.records.len());
         let is_deleted = missing.all(|record| record.offset < self.highest_start);
         ensure!(is_deleted || is_compacted, "K2: {batch:?} lacks records that are not deleted");
-        let start = replica.view.log_start.max(unconfirmed);
+        let start = self.replicas[&broker].view.log_start;
         if let Some(previous) = previous.filter(|one| one.end() > start) {
             let (before, after) = (previous.id(), batch.id());
-            let fits = previous.end() == batch.base() || (is_compacted && before.1 < after.1);
+            let may_leave_gap = is_compacted || self.is_skipped(previous.end());
+            let fits = previous.end() == batch.base() || (may_leave_gap && before.1 < after.1);
+            let expected = self.ancestors(&batch).find(|one| one.base() <= before.1);
+            let expected = expected.map(|one| one.id());
             ensure!(
-                fits,
-                "K3: batch {after:?} follows {before:?}, which ends at {}",
+                fits && expected.is_none_or(|it| it == before) || self.is_unconfirmed(&previous),
+                "K3: batch {after:?} follows {before:?} up to {}, on its leader {expected:?}",
                 previous.end()
             );
-            let parent = |batch: &Rc<Batch>| self.written[&batch.id()].parent.clone();
-            let mut ancestors = std::iter::successors(parent(&batch), parent);
-            let expected = ancestors.find(|one| one.base() <= before.1).map(|one| one.id());
-            let is_same = expected.is_none_or(|expected| expected == before);
-            ensure!(is_same, "K3: batch {after:?} follows {before:?}, on its leader {expected:?}");
         }
-        replica.batches.push(batch);
+        self.replicas.entry(broker).or_default().batches.push(batch);
         Ok(())
+    }
+
+    /// The batches before this one, the latest first.
+    fn ancestors(&self, batch: &Batch) -> impl Iterator<Item = &Rc<Batch>> {
+        let parent = |batch: &Batch| self.written[&batch.id()].parent.as_ref();
+        std::iter::successors(parent(batch), move |batch| parent(batch))
+    }
+
+    fn ending_at(&self, end: Offset, epoch: LeaderEpoch) -> Option<&Rc<Batch>> {
+        let (_, last) = self.written.range((epoch, Offset::ZERO)..(epoch, end)).next_back()?;
+        Some(&last.batch).filter(|batch| batch.end() == end)
+    }
+
+    /// The history of a replica from an offset on, as the leaders have written it. That includes
+    /// the batches that the replica has compacted away, deleted, or left to the object store.
+    fn history_of(&self, replica: &Replica, from: Offset) -> Vec<Rc<Batch>> {
+        let (end, mut history) = (replica.view.end.offset, Vec::<Rc<Batch>>::new());
+        let has_last = replica.batches.last().is_some_and(|last| last.end() == end);
+        let last = self.ending_at(end, replica.view.last_epoch).filter(|_| !has_last);
+        let own = &replica.batches[replica.batches.partition_point(|one| one.base() < from)..];
+        for batch in own.iter().chain(last).filter(|one| one.base() >= from) {
+            let (known, at) = (history.last().map_or(from, |one| one.end()), history.len());
+            history.push(self.written[&batch.id()].batch.clone());
+            history.extend(self.ancestors(batch).take_while(|one| one.base() >= known).cloned());
+            history[at..].reverse();
+        }
+        history
     }
 
     /// A log has no epochs below its start, so a repair or a compaction copies a deleted batch with
@@ -259,6 +243,7 @@ impl Ledger {
             if !is_same && !batch.is_copy_of(original, self.topic.is_compacted()) {
                 batch.header.leader_epoch = found;
             }
+            Excuse::DeletedBatchEpoch.covers(batch.header.leader_epoch != found);
         }
         Rc::new(batch)
     }
@@ -271,14 +256,15 @@ impl Ledger {
         let is_acks_all = batch.header.producer().is_some() || self.topic.is_internal();
         // Another batch does not wait if its leader sees too few replicas in sync.
         let has_waited = is_acks_all || self.topic.min_isr == 1 && !self.topic.has_default_minimum;
-        if !is_first || !has_waited || !self.is_clean() {
+        if !is_first || !has_waited {
             return Ok(());
         }
         for id in state.isr.iter().chain(&state.eligible) {
-            let is_trusted = self.stale != Some(*id) && !self.wiped.contains(id);
-            let replica = self.replicas.get(id).filter(|_| is_trusted);
+            let replica = self.replicas.get(id);
             let last = replica.and_then(|replica| replica.batches.last()).map(|last| last.id());
-            let is_reconciled = last.is_none_or(|(_, offset)| offset < base);
+            let is_reconciled = last.is_none_or(|(_, offset)| offset < base)
+                || self.is_untrusted(*id)
+                || Excuse::FormerHistory.covers(Some(epoch) < self.unclean_epoch);
             ensure!(is_reconciled, "K18: {epoch:?} begins at {base} while {id:?} has {last:?}");
         }
         Ok(())
@@ -292,9 +278,8 @@ impl Ledger {
         old: View,
         partition_epoch: i32,
     ) -> Step<()> {
-        let replica = &self.replicas[&broker];
         let View { role, log_start, start, high_watermark: high, durable, version, .. } =
-            replica.view;
+            self.replicas[&broker].view;
         self.highest_start = self.highest_start.max(start);
         let is_restarted = self.topic.may_tier() && version != old.version && high == log_start;
         ensure!(log_start <= high, "K4: log start offset {log_start} is above the high watermark");
@@ -307,22 +292,18 @@ impl Ledger {
                 ensure!(may_move || high == old.high_watermark, "K8: too few replicas are in sync");
             }
         }
-        let is_current = |since| matches!(role, Role::Leader { epoch } if epoch >= since);
-        if !self.unclean_epoch.is_none_or(is_current) {
+        if !self.follow_history(broker, old, is_restarted) {
             return Ok(());
         }
-        if is_restarted && !self.is_clean() && role == old.role {
-            // The store's history replaces that of the elected leader.
-            (self.committed, self.end) = (Vec::new(), Offset::ZERO);
-        }
+        let replica = &self.replicas[&broker];
         if let Some(batch) = replica.last_below(high.min(self.end)) {
-            ensure!(self.has(batch), "K4: {:?} is below the high watermark", batch.header);
+            ensure!(self.may_keep(batch), "K4: {:?} is below the high watermark", batch.header);
         }
         if high > self.end {
-            let first = replica.batches.partition_point(|batch| batch.base() < self.end);
-            let new = replica.batches[first..].iter().take_while(|batch| batch.base() < high);
-            for batch in Vec::from_iter(new.cloned()) {
+            let history = self.history_of(replica, self.end);
+            for batch in history.into_iter().take_while(|batch| batch.base() < high) {
                 self.check_sequence(&batch.header)?;
+                self.set_fate(&batch, Fate::Committed);
                 self.committed.push(batch);
             }
             self.end = high;
@@ -332,9 +313,10 @@ impl Ledger {
 
     /// K1: no batch of an idempotent producer is committed twice or out of order.
     fn check_sequence(&mut self, header: &BatchHeader) -> Step<()> {
-        let is_checked =
-            self.keeps_producers() && !self.topic.is_internal() && !header.is_control();
-        let Some(producer) = header.producer().filter(|_| is_checked) else { return Ok(()) };
+        let is_checked = !self.topic.is_internal() && !header.is_control();
+        // A mirror copies the sequences of a compacted source.
+        let producer = header.producer().filter(|one| is_checked && !one.id.is_mirrored());
+        let Some(producer) = producer else { return Ok(()) };
         let last = self.sequences.insert(producer.id, (producer.epoch, producer.last));
         let follows = match last {
             Some((epoch, last)) if epoch >= producer.epoch => {
@@ -342,7 +324,8 @@ impl Ledger {
             }
             _ => producer.first == Sequence(0),
         };
-        ensure!(follows, "K1: {header:?} is committed after {last:?}");
+        let is_right = follows || self.may_forget(producer.id);
+        ensure!(is_right, "K1: {header:?} is committed after {last:?}");
         Ok(())
     }
 
@@ -365,17 +348,14 @@ impl Ledger {
             let batch = on_disk(self.state.isr.first()?)?;
             let has_it = |id| on_disk(id).is_some_and(|other| other.id() == batch.id());
             let author = self.replicas.get(&self.leaders.get(&batch.id().0)?.0)?;
-            (author.shard.is_none() && self.state.isr.iter().all(has_it)).then_some(batch)
+            let is_committed = author.shard.is_none() && self.state.isr.iter().all(has_it);
+            Excuse::UnseenCommit.covers(is_committed).then_some(batch)
         })
     }
 
-    /// Whether a batch is committed. The history after an unclean election may begin with gaps.
+    /// Whether a batch is committed.
     pub(crate) fn has(&self, batch: &Batch) -> bool {
-        match self.committed_at(batch.base()) {
-            Some(committed) => committed.id() == batch.id(),
-            None if self.is_clean() => false,
-            None => self.topic.is_compacted() || self.topic.expires() || self.topic.may_tier(),
-        }
+        self.committed_at(batch.base()).is_some_and(|committed| committed.id() == batch.id())
     }
 
     /// The offsets of the committed records that no replica may have removed.
@@ -385,6 +365,8 @@ impl Ledger {
             let latest = BTreeMap::from_iter(records.iter().map(|one| (one.key, one.offset)));
             records.retain(|one| latest[&one.key] == one.offset && !one.is_tombstone());
         }
+        let lost_keys = BTreeSet::from_iter(self.lost_keys());
+        records.retain(|one| !lost_keys.contains(&one.key) && !self.is_skipped(one.offset));
         records.iter().map(|one| one.offset).filter(|at| *at >= self.highest_start).collect()
     }
 
@@ -397,28 +379,24 @@ impl Ledger {
     /// K1 and K6: the leader, and every replica that may be elected, has all committed batches on
     /// its disk.
     pub(super) fn check_candidates(&self) -> Step<()> {
-        let Partition { isr, eligible, leader, recovery, .. } = &self.state;
-        // A held leader has served nothing, and no follower has fetched its restart state. Any
-        // candidate is held in turn, and takes that state from the store.
-        let is_held = self.topic.may_tier() && *recovery != LeaderRecovery::Recovered;
-        if is_held && !self.is_clean() && self.committed.is_empty() {
-            return Ok(());
-        }
-        let candidates = isr.iter().chain(eligible).filter(|id| self.stale != Some(**id));
-        for id in candidates.filter(|id| !self.wiped.contains(id) && !self.forked.contains(id)) {
-            let (check, replica) = (if id == leader { "K1" } else { "K6" }, self.replicas.get(id));
-            let (durable, end) = (replica.map_or(Offset::ZERO, |one| one.view.durable), self.end);
-            let state = &self.state;
-            ensure!(durable >= end, "{check}: {id:?} has {durable} of {end} committed: {state:?}");
+        let (state, end) = (&self.state, self.end);
+        for id in state.isr.iter().chain(&state.eligible) {
+            let check = if *id == state.leader { "K1" } else { "K6" };
+            let replica = self.replicas.get(id);
+            let durable = replica.map_or(Offset::ZERO, |one| one.view.durable);
+            let is_long = durable >= end || self.is_untrusted(*id);
+            ensure!(is_long, "{check}: {id:?} has {durable} of {end} committed: {state:?}");
             let last = replica.and_then(|replica| replica.last_below(end));
-            let other = last.filter(|batch| !self.has(batch)).map(|batch| batch.header);
+            let other = last.filter(|batch| !self.may_keep(batch) && !self.is_untrusted(*id));
+            let other = other.map(|batch| batch.header);
             ensure!(other.is_none(), "{check}: {id:?} has {other:?} in place of a committed batch");
         }
         Ok(())
     }
 
-    /// Why the partition is not at rest, if it is not.
-    pub(crate) fn unrest(&self, ends_transactions: bool) -> Option<String> {
+    /// Why the partition is not at rest, if it is not. `may_hang` excuses an open transaction that
+    /// no mirror has copied.
+    pub(crate) fn unrest(&self, may_hang: impl Fn() -> bool) -> Option<String> {
         let state = &self.state;
         if state.isr.len() < state.replicas.len() || !self.is_led_by(state.leader) {
             return Some(format!("{state:?}"));
@@ -431,13 +409,14 @@ impl Ledger {
         for id in &state.replicas {
             let view = self.replicas.get(id).map(|replica| replica.view).unwrap_or_default();
             let is_level = view.end.offset == self.end && view.high_watermark == self.end;
-            let is_open = ends_transactions && view.has_mirrored_open;
+            let is_open = view.has_mirrored_open;
             if !is_level || is_open || view.reported_start < start || view.role == Role::None {
                 return Some(format!("{id:?} is at {view:?}, the leader at {start}..{}", self.end));
             }
         }
         let open = self.open_transactions(&self.committed, start);
-        (ends_transactions && !open.is_empty()).then(|| format!("open transactions: {open:?}"))
+        let is_fine = open.is_empty() || !self.topic.is_mirrored() && may_hang();
+        (!is_fine).then(|| format!("open transactions: {open:?}"))
     }
 
     /// A mirrored transaction whose records are all below `start` gets no marker, and is over.
@@ -449,15 +428,8 @@ impl Ledger {
     /// K1 at rest: every replica has the committed records, or the last of each key.
     pub(super) fn check_equal_logs(&self) -> Step<()> {
         let is_compacted = self.topic.is_compacted();
-        if !self.is_clean() && is_compacted {
-            return Ok(());
-        }
         let replicas = || self.state.replicas.iter().map(|id| (id, &self.replicas[id]));
         let start = replicas().map(|(_, replica)| replica.view.log_start).max().unwrap_or_default();
-        // The history of a leader that has restarted from the store begins at that restart.
-        let first = self.committed.first().map_or(self.end, |batch| batch.base());
-        let start =
-            if self.topic.may_tier() && !self.is_clean() { start.max(first) } else { start };
         let contents = |log: &[Rc<Batch>]| {
             let records = resolve(log).0.into_iter().filter(|record| record.offset >= start);
             let by_key =
@@ -470,11 +442,16 @@ impl Ledger {
         for (id, replica) in replicas() {
             let open = resolve(&self.committed).1;
             let ours = self.open_transactions(&replica.batches, replica.view.start);
-            let unended = ours.iter().find(|(producer, _)| !open.contains_key(producer));
+            let mut unended = ours.iter().filter(|(producer, _)| !open.contains_key(producer));
+            let unended = unended.find(|(producer, _)| !self.may_lack_marker(**producer));
             ensure!(unended.is_none(), "K1: {id:?} lacks the marker of {unended:?}");
             let found = contents(&replica.batches);
             let mut keys = expected.keys().chain(found.keys());
-            if let Some(key) = keys.find(|key| expected.get(key) != found.get(key)) {
+            let differs = |key: &&u64| {
+                let record = expected.get(key).or(found.get(key)).expect("one of them has it");
+                expected.get(key) != found.get(key) && !self.may_differ(record)
+            };
+            if let Some(key) = keys.find(differs) {
                 let (found, expected) = (found.get(key), expected.get(key));
                 return broken(format!("K1: {id:?} has {found:?} in place of {expected:?}"));
             }

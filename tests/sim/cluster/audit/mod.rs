@@ -12,11 +12,12 @@ use std::rc::Rc;
 use corelog_core::id::{Offset, ProducerId, ShardId, TopicPartition};
 use corelog_core::io::peer::ReplicaFetch;
 use corelog_core::log::{Log, LogImage};
+use corelog_core::metadata::Image;
 use corelog_core::metadata::record::{BrokerId, DirectoryId, LeaderRecovery};
 use corelog_core::position::Position;
 use corelog_core::replica::Role;
+use corelog_core::tiered;
 
-use self::ledger::Excuse;
 pub(super) use self::ledger::Ledger;
 use self::replica::View;
 use self::transactions::Transactions;
@@ -26,6 +27,7 @@ use super::counters::{Counters, Incident, Path};
 use super::ensure;
 use super::plan::{CONSUMER_OFFSETS, Plan, TopicPlan};
 use crate::sim::batch::{Batch, resolve};
+use crate::sim::excuse::Excuse;
 use crate::sim::queue::Queue;
 use crate::sim::world::env::Env;
 use crate::sim::world::{Halt, Step};
@@ -99,6 +101,7 @@ impl Audit {
                 ledger.state.recovery == LeaderRecovery::Recovering || ledger.topic.may_tier();
             let is_clean =
                 may_be_held && check_election(&ledger.topic, new, &self.doubted).is_err();
+            Excuse::HoldAsElection.covers(is_clean);
             let new =
                 if is_clean { &Partition { source: Source::Isr, ..new.clone() } } else { new };
             if new.leader != ledger.state.leader && new.leader != BrokerId::NONE {
@@ -132,9 +135,9 @@ impl Audit {
     pub(super) fn on_rollback(&mut self, broker: BrokerId, plan: &Plan) {
         self.doubted.insert(broker);
         let excuse = match (&plan.quorum, plan.controller.has_elr) {
-            (Some(_), _) => Excuse::None,
-            (None, true) => Excuse::LastLeader,
-            (None, false) => Excuse::NoComparison,
+            (Some(_), _) => None,
+            (None, true) => Some(Excuse::RolledBackLastLeader),
+            (None, false) => Some(Excuse::RolledBackUncompared),
         };
         self.ledgers.values_mut().for_each(|ledger| ledger.on_rollback(broker, excuse));
     }
@@ -145,11 +148,11 @@ impl Audit {
         }
     }
 
-    /// Looks at the replicas of a shard after its turn, before the effects.
+    /// Looks at the replicas of a shard after its turn, before the effects. `image` is the shard's.
     pub(super) fn observe(
         &mut self,
-        broker: &Broker,
-        shard: ShardId,
+        (broker, shard): (&Broker, ShardId),
+        image: &Image,
         counters: &mut Counters,
         env: &mut Env,
     ) -> Step<()> {
@@ -162,7 +165,7 @@ impl Audit {
                 }
                 continue;
             };
-            let view = View::of(log, core.role(*partition));
+            let view = View::of(log, core.role(*partition), tiered::is_held(image, *partition));
             if ledger.replicas.get(&id).is_none_or(|replica| replica.view != view) {
                 env.trace.note(env.now, "replica", &[view.end.offset.0 as u64], &(partition, view));
             }
@@ -201,14 +204,16 @@ impl Audit {
         Ok(())
     }
 
-    /// Whether no partition that transactions depend on may have lost records.
-    pub(super) fn are_transactions_safe(&self) -> bool {
+    /// Whether a partition that transactions depend on has lost committed records.
+    pub(super) fn has_lost_transactions(&self) -> bool {
         let mut used = self.ledgers.values().filter(|ledger| ledger.takes_transactions());
-        used.all(Ledger::is_clean)
+        Excuse::LostTransactions.covers(used.any(Ledger::has_lost))
     }
 
-    pub(super) fn are_groups_safe(&self) -> bool {
-        self.ledgers.values().all(|one| one.is_clean() || one.topic.name != CONSUMER_OFFSETS)
+    /// The same for groups.
+    pub(super) fn has_lost_groups(&self) -> bool {
+        let mut used = self.ledgers.values().filter(|one| one.topic.name == CONSUMER_OFFSETS);
+        Excuse::LostGroups.covers(used.any(Ledger::has_lost))
     }
 
     /// The checks of a cluster at rest.
@@ -230,7 +235,8 @@ impl Audit {
                 within(|| format!("{partition:?} of {name} on {id:?} at rest"), result)?;
             }
         }
-        if self.are_transactions_safe() { self.transactions.check(&visible) } else { Ok(()) }
+        let result = self.transactions.check(&visible);
+        if result.is_err() && self.has_lost_transactions() { Ok(()) } else { result }
     }
 }
 
@@ -238,7 +244,7 @@ impl Audit {
 fn check_election(topic: &TopicPlan, new: &Partition, doubted: &BTreeSet<BrokerId>) -> Step<()> {
     let is_excused = match new.source {
         Source::Isr | Source::Eligible => true,
-        Source::LastLeader => doubted.contains(&new.leader),
+        Source::LastLeader => Excuse::DoubtedLastLeader.covers(doubted.contains(&new.leader)),
         // The operator's election.
         Source::AnyReplica => !doubted.is_empty(),
     };
@@ -249,7 +255,7 @@ fn check_election(topic: &TopicPlan, new: &Partition, doubted: &BTreeSet<BrokerI
 
 /// The committed batches, unless a replica may have had others that it no longer has.
 fn whole(ledger: &Ledger) -> Option<&[Rc<Batch>]> {
-    let is_known = ledger.is_clean() || !ledger.topic.may_tier();
+    let is_known = (ledger.is_clean() || !ledger.topic.may_tier()) && !ledger.was_skipped();
     (is_known && !ledger.topic.is_compacted() && !ledger.topic.expires())
         .then_some(&ledger.committed[..])
 }
@@ -294,7 +300,8 @@ fn update(
             .ok_or("a segment is missing".to_owned());
         let batches = bytes.and_then(|bytes| Batch::parse_all(&bytes));
         for batch in batches.map_err(|why| Halt::Broken(format!("K3: {why}")))? {
-            ledger.append(id, batch)?;
+            let previous_epoch = log.epoch_of(batch.base().plus(-1));
+            ledger.append(id, batch, previous_epoch)?;
         }
     }
     if is_rewritten {

@@ -4,16 +4,22 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use corelog_core::id::{Offset, TopicPartition};
-use corelog_core::metadata::name::{SHARE_GROUP_STATE, TRANSACTION_STATE};
+use corelog_core::io::share_state::coordinator_of;
+use corelog_core::metadata::Image;
+use corelog_core::metadata::name::SHARE_GROUP_STATE;
 use corelog_core::metadata::record::BrokerId;
+use corelog_core::share::state::Loss;
 
 use super::{Audit, Ledger};
 use crate::sim::batch::{Batch, resolve};
+use crate::sim::cluster::clients::coordinator_partition;
 use crate::sim::cluster::counters::{Counters, Incident, Path, ShareRole};
 use crate::sim::cluster::ensure;
-use crate::sim::cluster::plan::DEAD_LETTERS;
+use crate::sim::cluster::plan::{CONSUMER_OFFSETS, DEAD_LETTERS};
 use crate::sim::cluster::share::{SharePlan, group_of};
-use crate::sim::world::{Halt, Step};
+use crate::sim::excuse::Excuse;
+use crate::sim::queue::Queue;
+use crate::sim::world::Step;
 
 fn offsets(log: &[Rc<Batch>]) -> impl Iterator<Item = Offset> {
     log.iter().flat_map(|batch| &batch.records).map(|record| record.offset)
@@ -26,12 +32,28 @@ fn hidden(ledger: &Ledger) -> BTreeSet<Offset> {
 }
 
 impl Audit {
-    /// Whether no partition that a queue depends on may have lost records.
-    pub(crate) fn is_queue_safe(&self, partition: TopicPartition) -> bool {
-        self.ledgers.iter().all(|(id, one)| {
-            let is_shared = one.topic.is_internal() && one.topic.name != TRANSACTION_STATE;
-            one.is_clean() || (*id != partition && !is_shared)
-        })
+    /// A queue, whose ledger has forgotten what elections have lost.
+    pub(crate) fn queue(&mut self, partition: TopicPartition, image: &Image) -> &mut Queue {
+        let queue = self.queues.get_mut(&partition).expect("a worker has made the queue");
+        let lost = |of: Option<TopicPartition>| {
+            of.and_then(|of| self.ledgers.get(&of)).map_or(0, |ledger| ledger.lost.len())
+        };
+        let state = coordinator_of(queue.key(), image);
+        let groups = coordinator_partition(image, CONSUMER_OFFSETS, &queue.key().group);
+        queue.follow_lost_records(&self.ledgers[&partition].lost_from);
+        queue.follow_lost_state(lost(state), lost(groups));
+        queue
+    }
+
+    /// Whether a loss of records explains a share coordinator's report.
+    pub(crate) fn explains(&self, loss: &Loss) -> bool {
+        match loss {
+            Loss::LogEnd { key, .. } => !self.ledgers[&key.partition].is_clean(),
+            Loss::Records(..) => {
+                let mut all = self.ledgers.values();
+                all.any(|one| one.topic.name == SHARE_GROUP_STATE && one.was_skipped())
+            }
+        }
     }
 
     /// Q3 for the records that a worker has acquired. In a compacted log, an acquired range may
@@ -67,10 +89,14 @@ impl Audit {
         let (ledger, queue) = (&self.ledgers[&partition], &self.queues[&partition]);
         let group = group_of(ledger.topic.name, partition.index.0);
         let targets = self.ledgers.values().filter(|one| one.topic.name == DEAD_LETTERS);
-        let letters = targets.flat_map(|one| &one.committed).flat_map(|batch| &batch.letters);
+        let batches = targets.flat_map(|one| one.committed.iter().chain(&one.lost));
+        let letters = batches.flat_map(|batch| &batch.letters);
         let letters = BTreeSet::from_iter(letters.filter(|one| one.0 == group).map(|one| one.1));
         for offset in ledger.lasting_records().into_iter().filter(|offset| *offset < end) {
-            queue.check_passed(offset).map_err(Halt::Broken)?;
+            if let Err(why) = queue.check_passed(offset) {
+                ensure!(Excuse::RevivedRecords.covers(ledger.is_revived(offset)), "{why}");
+                continue;
+            }
             if plan.has_dead_letters && !queue.may_be_accepted(offset) {
                 ensure!(letters.contains(&offset), "Q4: {group} has no dead letter of {offset}");
                 counters.count(Path::DeadLetter);

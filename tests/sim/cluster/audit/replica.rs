@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use corelog_core::id::{Offset, ProducerId, ShardId};
+use corelog_core::id::{LeaderEpoch, Offset, ProducerId, ShardId};
 use corelog_core::log::Log;
 use corelog_core::position::{Boundary, Layout, LogVersion};
 use corelog_core::record::BatchHeader;
@@ -11,6 +11,7 @@ use corelog_core::replica::Role;
 
 use crate::sim::batch::{Batch, resolve};
 use crate::sim::cluster::ensure;
+use crate::sim::excuse::Excuse;
 use crate::sim::world::Step;
 
 /// The state of a replica at the end of a turn.
@@ -26,6 +27,10 @@ pub(crate) struct View {
     pub(crate) high_watermark: Offset,
     pub(crate) durable: Offset,
     pub(crate) end: Boundary,
+    /// The epoch that the log has for its last offset.
+    pub(super) last_epoch: LeaderEpoch,
+    /// Whether the leader must compare its log with the store before it serves.
+    pub(super) is_held: bool,
     pub(super) has_mirrored_open: bool,
     /// Positions keep their meaning while these two stay the same.
     pub(super) version: LogVersion,
@@ -47,7 +52,7 @@ pub(crate) struct Replica {
 }
 
 impl View {
-    pub(super) fn of(log: &Log, role: Role) -> View {
+    pub(super) fn of(log: &Log, role: Role, is_held: bool) -> View {
         View {
             role,
             log_start: log.watermarks().log_start(),
@@ -56,6 +61,8 @@ impl View {
             high_watermark: log.high_watermark_offset(),
             durable: log.watermarks().durable().offset,
             end: log.watermarks().end(),
+            is_held,
+            last_epoch: log.epoch_of(log.watermarks().end().offset.plus(-1)),
             has_mirrored_open: log.producers().has_mirrored_open(),
             version: log.version(),
             layout: log.layout(),
@@ -84,7 +91,7 @@ impl Replica {
     /// were truncated.
     fn is_unsearched(&self, batch: &BatchHeader) -> bool {
         let truncated = self.unsearched.get(&batch.producer_id).copied().unwrap_or_default();
-        batch.base_offset < truncated.max(self.rescanned_from)
+        Excuse::OffloadedProducer.covers(batch.base_offset < truncated.max(self.rescanned_from))
     }
 
     /// K9: the epoch table and the producers are those that a scan of the log finds. `whole` has
@@ -94,7 +101,7 @@ impl Replica {
         let remote = whole.unwrap_or_default().iter().take_while(|batch| batch.base() < local);
         let batches = Vec::from_iter(remote.chain(&self.batches).cloned());
         let start = log.known_start();
-        let is_whole = whole.is_some() && start.is_some();
+        let is_partial = || Excuse::PartialLog.covers(whole.is_none() || start.is_none());
         let start = start.unwrap_or(self.view.log_start);
         let mut last = BTreeMap::<ProducerId, (BatchHeader, Option<BatchHeader>)>::new();
         for batch in batches.iter().filter(|batch| batch.base() >= start) {
@@ -126,16 +133,16 @@ impl Replica {
                 let has_later_time = producer.timestamp > any.max_timestamp
                     || whole.unwrap_or_default().iter().any(is_lost_write);
                 let is_displaced = newest.is_none() && has_later_time;
-                let data = data.filter(|_| !is_displaced);
+                let data = data.filter(|_| !Excuse::DisplacedBatches.covers(is_displaced));
                 let data = data.filter(|data| newest.is_some() || !self.is_unsearched(data));
                 let newest = data.map(|data| (data.last_sequence(), data.last_offset()));
                 (any.producer_epoch, newest, open.get(&producer.id).copied())
             });
             let is_same = scanned == Some((producer.epoch, newest, producer.open));
-            ensure!(is_same || !is_whole, "K9: {producer:?}, but a scan finds {scanned:?}");
+            ensure!(is_same || is_partial(), "K9: {producer:?}, but a scan finds {scanned:?}");
         }
         last.retain(|_, (any, _)| !self.is_unsearched(any));
-        ensure!(last.is_empty() || !is_whole, "K9: producers are forgotten: {last:?}");
+        ensure!(last.is_empty() || is_partial(), "K9: producers are forgotten: {last:?}");
         Ok(())
     }
 }

@@ -7,6 +7,7 @@ use corelog_core::io::peer::RemoteMarker;
 
 use crate::sim::cluster::ensure;
 use crate::sim::cluster::network::CallId;
+use crate::sim::excuse::Excuse;
 use crate::sim::world::Step;
 
 pub(crate) type Identity = (ProducerId, ProducerEpoch);
@@ -48,16 +49,19 @@ impl Transactions {
     }
 
     pub(crate) fn is_exposed(&self, identity: Identity) -> bool {
-        self.exposed.contains(&identity)
+        Excuse::RepeatedMarker.covers(self.exposed.contains(&identity))
     }
 
     /// K1 and K4: a transaction is visible whole or not at all, as its writer was told.
     pub(super) fn check(&self, visible: &BTreeMap<u64, (TopicPartition, Offset)>) -> Step<()> {
-        for one in self.all.iter().filter(|one| !self.is_exposed(one.identity)) {
+        for one in &self.all {
             let found = Vec::from_iter(one.values.iter().filter_map(|value| visible.get(value)));
             let is_whole = found.len() == one.values.len() && one.may_be_committed;
             let is_right = is_whole || (found.is_empty() && !one.is_committed);
-            ensure!(is_right, "K1: {found:?} are visible of {one:?}");
+            ensure!(
+                is_right || self.is_exposed(one.identity),
+                "K1: {found:?} are visible of {one:?}"
+            );
         }
         for (value, is_delivered) in &self.read {
             let is_right = visible.contains_key(value) == *is_delivered;

@@ -85,19 +85,26 @@ impl Consumer {
         let Some(ledger) = cx.audit.ledgers.get(&partition) else { return Ok(()) };
         let batches = match Batch::parse_all(records) {
             // After an unclean election, a file may be truncated under a response.
-            Err(_) if !ledger.is_clean() => Vec::new(),
+            Err(_) if cx.is_from_former_history(partition) => Vec::new(),
             other => other.map_err(|why| Halt::Broken(format!("K4: {why} in {partition:?}")))?,
         };
         let position = self.positions.entry(partition).or_default();
         let (mut aborted, mut skipped) = (fetched.aborted.clone(), BTreeSet::new());
         for batch in batches {
             let header = batch.header;
-            let is_committed = !ledger.is_clean() || ledger.has(&batch);
+            if ledger.is_substitute(&batch) {
+                *position = batch.end();
+                continue;
+            }
+            let is_committed = ledger.has(&batch)
+                || ledger.was_committed(&batch) && cx.is_from_former_history(partition);
             ensure!(
                 is_committed && ledger.was_written(&batch),
                 "K4: {partition:?} serves {header:?}"
             );
-            let has_gap = batch.base() > *position && !ledger.topic.is_compacted();
+            let has_gap = batch.base() > *position
+                && !ledger.topic.is_compacted()
+                && !ledger.is_skipped(*position);
             ensure!(!has_gap, "K4: {partition:?} skips from {position} to {header:?}");
             *position = batch.end();
             skipped
@@ -153,7 +160,7 @@ impl Client for Consumer {
 
     fn on_response(&mut self, response: Option<Response>, cx: &mut Context<'_>) -> Step<bool> {
         let partition = self.partition;
-        let ledger = cx.audit.ledgers.get(&partition).filter(|ledger| ledger.is_clean());
+        let ledger = cx.audit.ledgers.get(&partition);
         match response {
             Some(Response::Fetch(Ok(read))) => return self.check(&read, cx).map(|()| true),
             Some(Response::Fetch(Err(ReadError::OutOfRange { start, .. }))) => {
@@ -163,6 +170,7 @@ impl Client for Consumer {
                 if let (Some(ledger), Ok(found)) = (ledger, results[0]) {
                     let range = self.least_latest..=ledger.end;
                     let is_right = found.record.is_some_and(|(offset, _)| range.contains(&offset));
+                    let is_right = is_right || cx.is_from_former_history(partition);
                     ensure!(is_right, "K4: {partition:?} ends within {range:?}, not at {found:?}");
                 }
             }

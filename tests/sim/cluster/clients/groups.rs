@@ -16,6 +16,7 @@ use super::{Client, Context};
 use crate::sim::cluster::front::{Ask, Response};
 use crate::sim::cluster::plan::{COMPACTED, CONSUMER_OFFSETS, PLAIN};
 use crate::sim::cluster::{Path, ensure};
+use crate::sim::excuse::Excuse;
 use crate::sim::world::Step;
 
 const GROUP: &str = "members";
@@ -143,13 +144,20 @@ impl Client for Member {
             }
             _ => return Ok(false),
         };
-        let (id, epoch, is_safe) = (self.id(), standing.epoch, cx.audit.are_groups_safe());
-        ensure!(epoch >= self.epoch || !is_safe, "K13: {self:?} goes back to {epoch:?}");
+        let (id, epoch) = (self.id(), standing.epoch);
+        ensure!(
+            epoch >= self.epoch || cx.audit.has_lost_groups(),
+            "K13: {self:?} goes back to {epoch:?}"
+        );
         (self.epoch, self.owned) = (epoch, standing.assignment.unwrap_or(self.owned.clone()));
-        for (topic, index) in self.owned.iter().filter(|_| is_safe) {
+        for (topic, index) in self.owned.iter() {
             let partition = TopicPartition { topic, index: PartitionIndex(index as u32) };
             let owner = cx.audit.owners.entry((epoch.0, partition)).or_insert_with(|| id.clone());
-            ensure!(*owner == id, "K13: {owner} and {id} own {partition:?} in {epoch:?}");
+            let owner = owner.clone();
+            ensure!(
+                owner == id || cx.audit.has_lost_groups(),
+                "K13: {owner} and {id} own {partition:?} in {epoch:?}"
+            );
         }
         Ok(true)
     }
@@ -189,8 +197,9 @@ impl Client for Committer {
             }
             Some(Response::Core(Reply::Group(Ok(Answer::Fetch(Ok(topics)))))) if self.is_fresh => {
                 let found = fetched(&topics).unwrap_or(-1);
-                let is_kept = found >= self.acknowledged || self.abandoned.contains(&found);
-                ensure!(is_kept || !cx.audit.are_groups_safe(), "K13: {self:?} reads {found}");
+                let is_kept = found >= self.acknowledged
+                    || Excuse::LateOffsetCommit.covers(self.abandoned.contains(&found));
+                ensure!(is_kept || cx.audit.has_lost_groups(), "K13: {self:?} reads {found}");
                 return Ok(true);
             }
             None if self.is_committing => _ = self.abandoned.insert(self.sent),

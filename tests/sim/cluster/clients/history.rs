@@ -35,7 +35,8 @@ impl HistoryReader {
         let (time, end) = self.search;
         let late = || ledger.committed.iter().filter(|one| one.header.max_timestamp >= time);
         let passed = ledger.highest_start..found.record.map_or(end, |(offset, _)| offset);
-        let missed = late().find(|one| !one.header.is_control() && passed.contains(&one.base()));
+        let mut kept = late().filter(|one| !ledger.is_skipped(one.base()));
+        let missed = kept.find(|one| !one.header.is_control() && passed.contains(&one.base()));
         ensure!(missed.is_none(), "K4: a search for {time:?} finds {found:?}, not {missed:?}");
         let Some((offset, at)) = found.record else { return Ok(()) };
         let batch = late().find(|one| (one.base()..one.end()).contains(&offset));
@@ -73,7 +74,8 @@ impl Client for HistoryReader {
         let mut is_at_end = false;
         match &response {
             Some(Response::Core(Reply::Lookup(results))) => {
-                let Some(found) = results[0].ok().filter(|_| ledger.is_clean()) else {
+                let Some(found) = results[0].ok().filter(|_| !cx.is_from_former_history(partition))
+                else {
                     return Ok(false);
                 };
                 if found.record.is_some_and(|(offset, _)| Some(offset) < local) {

@@ -13,6 +13,7 @@ use super::{Client, Context};
 use crate::sim::cluster::controller::Admin;
 use crate::sim::cluster::front::{Ask, Read, Response};
 use crate::sim::cluster::{Path, ensure};
+use crate::sim::excuse::Excuse;
 use crate::sim::mirror::{Mirror, MirrorPath};
 use crate::sim::model;
 use crate::sim::workload::Answer;
@@ -49,7 +50,9 @@ impl Client for MirrorClient {
             return Some((cx.any_broker(), Ask::Core(Request::Forward(envelope))));
         }
         let (leader, wall) = (cx.leader(partition)?, Timestamp(WALL + (cx.now / 1000) as i64));
-        let request = match cx.is_healed || !cx.audit.ledgers[&partition].is_clean() {
+        let ledger = &cx.audit.ledgers[&partition];
+        mirror.follow_losses(&ledger.lost_from, ledger.lost_keys());
+        let request = match cx.is_healed {
             true => mirror.next_final(wall, Instant(250_000)),
             false => mirror.next(wall, Instant(250_000)),
         };
@@ -59,8 +62,14 @@ impl Client for MirrorClient {
     fn on_response(&mut self, response: Option<Response>, cx: &mut Context<'_>) -> Step<bool> {
         let mirror = self.mirror.as_mut().expect("a request is in flight");
         let ledger = &cx.audit.ledgers[&mirror.partition];
+        let is_outdated = mirror.follow_losses(&ledger.lost_from, ledger.lost_keys());
         let answer = match response {
-            _ if !ledger.is_clean() => return Ok(is_sealed(mirror, cx)),
+            _ if Excuse::SkippedDamage.covers(ledger.was_skipped()) => {
+                return Ok(is_sealed(mirror, cx));
+            }
+            Some(_) if is_outdated || cx.is_from_former_history(mirror.partition) => {
+                return Ok(false);
+            }
             Some(Response::Core(Reply::Produce(results))) => Answer::Produce(results),
             Some(Response::Core(Reply::Delete(results))) => Answer::Delete(results),
             Some(Response::Fetch(result)) => Answer::Fetch(vec![result.map(modelled)]),
@@ -71,9 +80,10 @@ impl Client for MirrorClient {
         // A leader can commit batches and lose its log in one turn, unseen.
         let has_copy =
             |id| ledger.replicas.get(id).is_some_and(|it| it.view.durable >= mirror.copied());
-        let is_safe = mirror.copied() <= ledger.end || ledger.state.isr.iter().all(has_copy);
-        let is_copy = path == Some(MirrorPath::Copied);
-        ensure!(is_safe || !is_copy, "M2: only {} is committed of {mirror:?}", ledger.end);
+        let is_safe = path != Some(MirrorPath::Copied)
+            || mirror.copied() <= ledger.end
+            || Excuse::UnseenCommit.covers(ledger.state.isr.iter().all(has_copy));
+        ensure!(is_safe, "M2: only {} is committed of {mirror:?}", ledger.end);
         path.into_iter().for_each(|path| cx.counters.count(Path::Mirror(path)));
         Ok(path.is_some_and(MirrorPath::is_final))
     }

@@ -14,7 +14,7 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 use corelog_core::group::name::partition_of;
-use corelog_core::id::{EffectId, PartitionIndex, Timestamp, TopicPartition};
+use corelog_core::id::{EffectId, LeaderEpoch, PartitionIndex, Timestamp, TopicPartition};
 use corelog_core::io::request::Append;
 use corelog_core::metadata::Image;
 use corelog_core::metadata::name::TRANSACTION_STATE;
@@ -29,6 +29,7 @@ use super::network::Caller;
 use super::plan::{COMPACTED, CONSUMER_OFFSETS, Plan};
 use super::{Action, Cluster};
 use crate::sim::batch::fingerprint;
+use crate::sim::excuse::Excuse;
 use crate::sim::queue::WORKERS;
 use crate::sim::rng::Rng;
 use crate::sim::world::Step;
@@ -54,6 +55,8 @@ struct Slot {
     /// Whether its last request was sent after the healing.
     is_finishing: bool,
     is_finished: bool,
+    /// The histories that the broker of its last request led at that time.
+    led: Vec<(TopicPartition, LeaderEpoch)>,
 }
 
 /// All clients.
@@ -69,6 +72,7 @@ struct Context<'a> {
     now: u64,
     is_healed: bool,
     image: &'a Arc<Image>,
+    led: &'a [(TopicPartition, LeaderEpoch)],
     plan: &'a Plan,
     rng: &'a mut Rng,
     serial: &'a mut u32,
@@ -118,6 +122,7 @@ impl Clients {
             timeout_ms: rng.pick(&[300, 1_500]),
             is_finishing: false,
             is_finished: false,
+            led: Vec::new(),
         });
         Clients { slots: slots.collect(), rng, serial: 0 }
     }
@@ -139,11 +144,12 @@ impl Cluster {
         act: impl FnOnce(&mut dyn Client, &mut Context<'_>) -> T,
     ) -> T {
         let Clients { slots, rng, serial } = &mut self.clients;
-        let Slot { client, image, .. } = &mut slots[number];
+        let Slot { client, image, led, .. } = &mut slots[number];
         let cx = &mut Context {
             now: self.env.now,
             is_healed: self.is_healed,
             image,
+            led,
             plan: &self.plan,
             rng,
             serial,
@@ -171,6 +177,9 @@ impl Cluster {
         let timeout_ms = if self.is_healed { 5_000 } else { slot.timeout_ms };
         match self.with_client(number, |client, cx| client.next(cx)) {
             Some((to, ask)) => {
+                let led = self.audit.ledgers.iter().filter(|(_, ledger)| ledger.is_led_by(to));
+                let led = led.filter_map(|(id, ledger)| Some((*id, ledger.unclean_epoch?)));
+                self.clients.slots[number].led = led.collect();
                 _ = self.send((Caller::Client(number), EffectId(0)), to, timeout_ms, ask)?
             }
             None => _ = self.after(30_000, Action::Client(number)),
@@ -220,6 +229,13 @@ impl Context<'_> {
     /// Whether this broker is the current leader, whose responses cannot be stale.
     fn is_current(&self, broker: BrokerId, partition: TopicPartition) -> bool {
         self.audit.ledgers.get(&partition).is_some_and(|ledger| ledger.is_led_by(broker))
+    }
+
+    /// Whether the response may describe a history that an unclean election has replaced. That of
+    /// the current history's leader cannot.
+    fn is_from_former_history(&self, partition: TopicPartition) -> bool {
+        let since = self.audit.ledgers.get(&partition).and_then(|ledger| ledger.unclean_epoch);
+        Excuse::FormerHistory.covers(since.is_some_and(|it| !self.led.contains(&(partition, it))))
     }
 
     /// A batch of a few records with unique values, and the fingerprints of those.

@@ -14,6 +14,7 @@ use corelog_core::record::{BatchBuilder, Codec, Sequence};
 use super::{Client, Context};
 use crate::sim::cluster::front::{Ask, Response};
 use crate::sim::cluster::{Path, ensure};
+use crate::sim::excuse::Excuse;
 use crate::sim::world::{Step, broken};
 
 #[derive(Debug)]
@@ -83,10 +84,11 @@ impl Client for Producer {
                     self.unacknowledged = None;
                     return Ok(true);
                 }
-                Err(error) if is_retriable(error) || !self.is_fresh => {}
+                Err(error)
+                    if is_retriable(error) || Excuse::DeposedLeader.covers(!self.is_fresh) => {}
                 Err(error) => {
                     let ledger = cx.audit.ledgers.get(&append.partition);
-                    if ledger.is_some_and(|ledger| ledger.keeps_producers()) {
+                    if ledger.is_some_and(|one| !one.may_forget(append.header.producer_id)) {
                         return broken(format!("K1: {error:?} for {append:?}"));
                     }
                     *self = Producer::new(self.topic, self.is_idempotent);
@@ -104,18 +106,20 @@ pub(super) fn check_acknowledged(
     appended: &Appended,
     cx: &mut Context<'_>,
 ) -> Step<()> {
-    let ledger = cx.audit.ledgers.get_mut(&append.partition);
-    if let Some(ledger) = ledger.filter(|ledger| append.acks == Acks::All && ledger.is_clean()) {
-        ledger.acknowledge(appended.base, &append.header)?;
-        let found = ledger.acknowledgeable(appended.base).map(|batch| batch.header);
-        let (partition, is_same) =
-            (append.partition, found.is_some_and(|h| h.crc == append.header.crc));
-        ensure!(
-            is_same,
-            "K1: {partition:?} acknowledges {appended:?}, but has committed {found:?}"
-        );
+    let (partition, base) = (append.partition, appended.base);
+    let ledger = cx.audit.ledgers.get(&partition);
+    let Some(ledger) = ledger.filter(|_| append.acks == Acks::All) else { return Ok(()) };
+    let found = ledger.acknowledgeable(base).map(|batch| batch.header);
+    if found.is_some_and(|header| header.crc == append.header.crc) {
         cx.counters.count(Path::Acknowledged);
+        let ledger = cx.audit.ledgers.get_mut(&partition).expect("it was just found");
+        return ledger.acknowledge(base, &append.header);
     }
+    let was_committed = ledger.committed_once(base).any(|one| one.header.crc == append.header.crc);
+    ensure!(
+        was_committed && cx.is_from_former_history(partition),
+        "K1: {partition:?} acknowledges {appended:?}, but has committed {found:?}"
+    );
     Ok(())
 }
 

@@ -1,6 +1,8 @@
 //! The workers of share-partitions. After the healing each works until its queue is empty.
 
 use corelog_core::id::{Instant, PartitionIndex, TopicPartition};
+use corelog_core::io::request::Reply;
+use corelog_core::io::share::ShareReply;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::share::ShareKey;
 
@@ -31,8 +33,8 @@ impl Client for Worker {
         let partition = TopicPartition { topic: cx.image.topic(self.topic)?.id, index: self.index };
         let plan = &cx.plan.share.as_ref()?.queues;
         let key = ShareKey { group: group_of(self.topic, self.index.0).into(), partition };
-        let queue = cx.audit.queues.entry(partition);
-        let queue = queue.or_insert_with(|| Queue::new(key, plan));
+        cx.audit.queues.entry(partition).or_insert_with(|| Queue::new(key, plan));
+        let queue = cx.audit.queue(partition, cx.image);
         let turn = Turn { image: cx.image, deadline: Instant(100_000), is_draining: cx.is_healed };
         let (target, request) = queue.next(self.who, turn, cx.rng)?;
         let broker = cx.leader(target).unwrap_or_else(|| cx.any_broker());
@@ -42,16 +44,22 @@ impl Client for Worker {
 
     fn on_response(&mut self, response: Option<Response>, cx: &mut Context<'_>) -> Step<bool> {
         let (partition, is_current) = self.sent.take().expect("a request is in flight");
-        let is_safe = cx.audit.is_queue_safe(partition);
+        let is_void = match &response {
+            Some(Response::Core(Reply::Share(ShareReply::Acquired(all)))) if all[0].is_ok() => {
+                cx.is_from_former_history(partition)
+            }
+            Some(Response::Core(Reply::Share(ShareReply::Described(_)))) => {
+                cx.is_from_former_history(partition)
+            }
+            _ => false,
+        };
         let plan = cx.plan.share.as_ref().expect("the run has workers");
-        let queue = cx.audit.queues.get_mut(&partition).expect("the request came from the queue");
-        let Some(Response::Core(reply)) = response else {
+        let queue = cx.audit.queue(partition, cx.image);
+        let Some(Response::Core(reply)) = response.filter(|_| !is_void) else {
             queue.abandon(self.who);
             return Ok(false);
         };
-        match queue.on_reply(self.who, reply, is_current && is_safe).map_err(Halt::Broken)? {
-            // The state may be gone, or may lie beyond the log's end.
-            _ if !is_safe => return Ok(true),
+        match queue.on_reply(self.who, reply, is_current).map_err(Halt::Broken)? {
             Progress::Drained(end) if is_current => {
                 cx.audit.check_drained((partition, end), plan, cx.counters)?;
                 return Ok(true);

@@ -22,6 +22,7 @@ use crate::sim::cluster::audit::transactions::{Identity, Transaction};
 use crate::sim::cluster::front::{Ask, Response};
 use crate::sim::cluster::plan::{COMPACTED, CONSUMER_OFFSETS, PLAIN};
 use crate::sim::cluster::{Path, ensure};
+use crate::sim::excuse::Excuse;
 use crate::sim::world::Step;
 
 #[derive(Debug)]
@@ -167,12 +168,14 @@ impl Writer {
 
     /// K13: the group's offset is that of the last committed transaction.
     fn check_offset(&self, found: i64, cx: &mut Context<'_>) -> Step<()> {
-        let (found, is_safe) = (usize::try_from(found).ok(), cx.audit.are_transactions_safe());
+        let (found, all) = (usize::try_from(found).ok(), &cx.audit.transactions);
+        let is_exposed = |at: usize| all.is_exposed(all.all[at].identity);
+        let is_right = found >= self.committed_offset
+            || Excuse::DeposedLeader.covers(!self.is_fresh)
+            || self.committed_offset.is_some_and(is_exposed)
+            || cx.audit.has_lost_transactions();
+        ensure!(is_right, "K13: {self:?} reads offset {found:?}");
         let transactions = &mut cx.audit.transactions;
-        let is_exposed = |at: usize| transactions.is_exposed(transactions.all[at].identity);
-        if self.is_fresh && is_safe && !self.committed_offset.is_some_and(is_exposed) {
-            ensure!(found >= self.committed_offset, "K13: {self:?} reads offset {found:?}");
-        }
         found.into_iter().for_each(|number| transactions.all[number].is_committed = true);
         Ok(())
     }
@@ -245,7 +248,7 @@ impl Client for Writer {
                 Err(error) => {
                     let is_lost = self.is_fresh && matches!(error, AppendError::OutOfOrder { .. });
                     ensure!(
-                        !is_lost || !cx.audit.are_transactions_safe(),
+                        !is_lost || cx.audit.has_lost_transactions(),
                         "K1: {error:?} for {self:?}"
                     );
                     self.abort();

@@ -19,6 +19,7 @@ use self::commits::Committer;
 use self::consumers::Consumer;
 use super::topics::compaction;
 use super::{Asking, Setting, Wish, Workload};
+use crate::sim::excuse::Excuse;
 use crate::sim::model::{Check, Model, Topic, TopicState};
 use crate::sim::rng::Rng;
 
@@ -145,7 +146,9 @@ impl Workload {
         let excused = |error: GroupError| match error {
             // More waits for the disk than there is room for, or for the coordinator.
             GroupError::CoordinatorNotAvailable | GroupError::LoadInProgress => true,
-            GroupError::NotCoordinator => model.excuses.groups || self.is_away(model),
+            GroupError::NotCoordinator => {
+                Excuse::DiskFaultNotice.covers(model.excuses.groups) || self.is_away(model)
+            }
             _ => false,
         };
         let refused = |error| if excused(error) { Ok(()) } else { wrong() };

@@ -12,6 +12,7 @@ use corelog_mem::BLOCK;
 
 use super::Node;
 use crate::sim::disk::{Disk, Landing, Name, Op};
+use crate::sim::excuse::Excuse;
 use crate::sim::world::env::Env;
 use crate::sim::world::{FIRST, Step, broken};
 
@@ -91,9 +92,9 @@ impl Node {
         (partition, why): &(TopicPartition, String),
     ) -> bool {
         self.is_injected(env, on, why)
-            || self.removed_unrecorded.contains_key(partition)
-            || self.harmed.contains(partition)
-            || self.is_reference_defective(on, *partition, why)
+            || Excuse::UnrecordedRemoval.covers(self.removed_unrecorded.contains_key(partition))
+            || Excuse::DamagedAtStart.covers(self.harmed.contains(partition))
+            || Excuse::DamagedAtStart.covers(self.is_reference_defective(on, *partition, why))
     }
 
     /// Whether a partition is offline for a defect in blocks that a journal entry refers to.
@@ -162,6 +163,7 @@ impl Node {
                 // A start has died before it had journals, and then the manifest was lost.
                 BootStep::Refuse(BootRefusal::NoJournals(id)) if self.is_damaged => {
                     assert!(!plan.lost.contains(&id), "the refusal's remedy has no effect");
+                    Excuse::DamagedAtStart.count();
                     let lost = [&plan.lost[..], &[id]].concat();
                     return self.recover(env, on, BootPlan { lost, ..plan });
                 }
@@ -179,12 +181,14 @@ impl Node {
     }
 
     fn is_injected(&self, env: &Env, on: DirectoryIndex, error: &str) -> bool {
-        self.directories[on].has_faults && env.faults.errors.boot > 0 && error.ends_with(INJECTED)
+        let may_fail = self.directories[on].has_faults && env.faults.errors.boot > 0;
+        Excuse::FailedStart.covers(may_fail && error.ends_with(INJECTED))
     }
 
     fn may_refuse(&self, env: &Env, on: DirectoryIndex, error: &str) -> bool {
         let may_be_full = self.directories[on].disk.capacity.is_some();
-        self.is_injected(env, on, error) || (may_be_full && error == "full")
+        self.is_injected(env, on, error)
+            || Excuse::FailedStart.covers(may_be_full && error == "full")
     }
 
     fn carry_out(

@@ -1,0 +1,32 @@
+//! Seeds that have failed once. A change of a simulator may give a seed another run.
+
+use super::scenario::{Scenario, Workloads};
+use super::trace::Detail;
+use super::{cluster, world};
+
+const QUEUES: Workloads = Workloads { has_queues: true, has_mirrors: false, has_tiers: false };
+const ALL: Workloads = Workloads { has_queues: true, has_mirrors: true, has_tiers: true };
+
+#[test]
+fn seeds_of_a_single_node_keep_passing() {
+    for (seed, workloads, situation) in [
+        (1_799_401_377, Workloads::default(), "a deletion that a move interrupts takes effect"),
+        (1_799_640_316, ALL, "the catalog sends a command just before the stop"),
+    ] {
+        let result = world::run_with(seed, Scenario::of(seed), workloads, Detail::Hash);
+        assert_eq!(result.err().map(|broken| broken.why), None, "{seed}: {situation}");
+    }
+}
+
+#[test]
+fn seeds_of_a_cluster_keep_passing() {
+    for (seed, workloads, situation) in [
+        (1_799_501_080, ALL, "a recovering leader serves, since tiering is off"),
+        (1_799_501_096, ALL, "a held leader commits a transaction of a sealed mirror"),
+        (1_799_540_066, ALL, "a damaged replica goes offline after its successor has crashed"),
+        (1_799_550_097, QUEUES, "a deposed leader gets an acceptance after a reset"),
+    ] {
+        let result = cluster::run_with(seed, workloads, Detail::Hash);
+        assert_eq!(result.err().map(|broken| broken.why), None, "{seed}: {situation}");
+    }
+}
