@@ -305,6 +305,28 @@ fn ends_are_judged_as_kafka_does() {
     }
 }
 
+/// A deposed coordinator cannot write, and the request may mean a transaction of its successor.
+#[test]
+fn a_repeated_end_of_the_old_protocol_is_confirmed_only_after_a_write() {
+    use TransactionError::{Concurrent, NotCoordinator};
+    let mut world = World::new();
+    let who = world.begin_producer();
+    world.answer(add(who, &[0], Missing::Added { raises_epoch: false }));
+    world.ask(end(who, Aborted, false));
+    world.write(Ok(()));
+    let early = world.ask(end(who, Aborted, false));
+    world.mark(Marked::Not);
+    assert!(matches!(world.reply(early), Some(Reply::Producer(Err(Concurrent)))));
+    world.pass(1_000);
+    world.settle();
+    for written in [Err(NotCoordinator), Ok(())] {
+        let again = world.ask(end(who, Aborted, false));
+        assert!(world.reply(again).is_none() && world.write(written));
+        let expected = written.map(|()| had(who));
+        assert!(matches!(world.reply(again), Some(Reply::Producer(told)) if told == expected));
+    }
+}
+
 #[test]
 fn whoever_begins_fences_those_before() {
     let mut world = World::new();

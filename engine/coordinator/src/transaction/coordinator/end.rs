@@ -62,8 +62,15 @@ impl TransactionCoordinator {
             Verdict::Begin => {}
             Verdict::Wait => return self.wait(&request.id, asker, whole()),
             Verdict::Done => {
-                let next = (transaction.producer, transaction.epoch);
-                return Ok(Some(Reply::Producer(Ok(next))));
+                let reply = Reply::Producer(Ok((transaction.producer, transaction.epoch)));
+                if request.raises_epoch {
+                    return Ok(Some(reply));
+                }
+                // Without an epoch per transaction, the request may mean a later one, which only
+                // a successor knows. A deposed coordinator cannot commit this record.
+                self.change(&request.id, Some(transaction.clone()), turn);
+                turn.then.push(Then::Answer(asker, whole(), reply));
+                return Ok(None);
             }
         }
         let mut next = None;
@@ -249,7 +256,10 @@ impl Held {
 
     /// Markers may take long: whoever waits for them is to ask again.
     fn let_go(&mut self, now: Timestamp, turn: &mut Turn) {
-        self.answer_end(now, turn);
+        // In the old protocol, markers that fail may show that a successor has gone on.
+        if self.transaction.raises_epoch {
+            self.answer_end(now, turn);
+        }
         for (asker, request) in self.ending.waiting.drain(..) {
             turn.output.replies.push((asker, request.refused(TransactionError::Concurrent)));
         }

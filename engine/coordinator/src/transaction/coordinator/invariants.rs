@@ -15,6 +15,7 @@ impl TransactionCoordinator {
         let to = to.map(|transaction| transaction.stage);
         let is_allowed = match (from, to) {
             (None, to) => to == Some(Empty),
+            (Some(Ended(before)), Some(Ended(end))) => end == before,
             (Some(Empty | Ended(_)), to) => !matches!(to, Some(Ended(_))),
             (Some(Ongoing), to) => matches!(to, Some(Ongoing | Ending(_))),
             (Some(Ending(end)), to) => to == Some(Ended(end)),
