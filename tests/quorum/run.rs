@@ -81,7 +81,7 @@ async fn phases() {
 
     world(World::heal);
     sleep(world(|w| w.disturbed_until) - now()).await;
-    expect(rest_us, unit / 7, World::at_rest).await;
+    expect(rest_us + world(|w| w.wait_for_lost_voter_us()), unit / 7, World::at_rest).await;
     world(World::check_rest);
     sleep(3 * unit).await;
 
@@ -128,6 +128,17 @@ impl World {
         for node in self.machines.values().flat_map(|machine| &machine.node) {
             drop(node.client().call(ConnectionId(0), Request::Status));
         }
+    }
+
+    /// A voter that has lost its directory and has moved never responds at its recorded address.
+    /// Voters that have restarted then go on only after their restart wait.
+    fn wait_for_lost_voter_us(&self) -> u64 {
+        let mut voters = self.audit.history().into_iter().flat_map(|history| history.voters.iter());
+        let is_gone = voters.any(|voter| {
+            let has_moved = voter.endpoints[0].1 != self.address(voter.id.node.0 as Host);
+            has_moved && !self.is_intact(voter.id)
+        });
+        if Excuse::SilentVoter.covers(is_gone) { 1_000 * self.plan.restart_wait_ms() } else { 0 }
     }
 
     fn leader(&self) -> Result<Host, String> {

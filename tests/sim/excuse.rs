@@ -32,7 +32,7 @@ excuses! {
     /// A move fails because the target's disk has faults.
     FailedMove = [16.0, 0.0, 0.0],
     /// A life of a node ends while a request, a move or a stop waits for a faulty disk.
-    StalledByDisk = [1.5, 0.0, 0.0],
+    StalledByDisk = [1.0, 0.0, 0.0],
     /// A broker that was told to stop amid the faults is killed after 10 seconds.
     StalledStop = [0.0, 0.2, 0.0],
     /// A read gets bytes that a failed write or barrier has torn.
@@ -132,9 +132,9 @@ excuses! {
     LateAbort = [0.2, 0.2, 0.0],
     /// Under `delete.retention.ms=0`, compaction overtakes a mirror's scan or removes the seal's
     /// markers unread.
-    PurgedAtOnce = [0.3, 4.0, 0.0],
+    PurgedAtOnce = [0.2, 4.0, 0.0],
     /// A tiered log reports the start offset 0 until it has read its manifest.
-    UnknownLogStart = [0.4, 0.0, 0.0],
+    UnknownLogStart = [0.5, 0.0, 0.0],
     /// A leader appends below the store's end, after a rollback of the only copy or while tiering
     /// was off.
     UnheldLeader = [0.2, 1.5, 0.0],
@@ -154,6 +154,8 @@ excuses! {
     RestoredGrownNode = [0.0, 0.0, 0.2],
     /// A node that is no voter does not know the leader, since the voters have moved.
     FormerAddresses = [0.0, 0.0, 0.8],
+    /// A voter has lost its directory and has moved, so rest may take a restart wait longer.
+    SilentVoter = [0.0, 0.0, 0.2],
     /// A deposed controller hands out its block of producer ids after its successor's.
     DeposedController = [0.0, 0.0, 0.2],
     /// A controller logs an unclean election for a model broker that has lost its epoch.

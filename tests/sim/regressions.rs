@@ -12,6 +12,7 @@ fn seeds_of_a_single_node_keep_passing() {
     for (seed, workloads, situation) in [
         (1_799_401_377, Workloads::default(), "a deletion that a move interrupts takes effect"),
         (1_799_640_316, ALL, "the catalog sends a command just before the stop"),
+        (1_799_640_922, ALL, "a journal is being erased at the stop"),
     ] {
         let result = world::run_with(seed, Scenario::of(seed), workloads, Detail::Hash);
         assert_eq!(result.err().map(|broken| broken.why), None, "{seed}: {situation}");
@@ -25,6 +26,7 @@ fn seeds_of_a_cluster_keep_passing() {
         (1_799_501_096, ALL, "a held leader commits a transaction of a sealed mirror"),
         (1_799_540_066, ALL, "a damaged replica goes offline after its successor has crashed"),
         (1_799_550_097, QUEUES, "a deposed leader gets an acceptance after a reset"),
+        (1_799_580_858, Workloads::default(), "a deposed coordinator gets a later abort"),
     ] {
         let result = cluster::run_with(seed, workloads, Detail::Hash);
         assert_eq!(result.err().map(|broken| broken.why), None, "{seed}: {situation}");

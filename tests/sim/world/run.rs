@@ -10,7 +10,7 @@ use corelog_core::io::request::{AppendError, MetadataError};
 use corelog_core::shard::holdings::Holdings;
 use corelog_core::shard::registration::Standing;
 
-use super::node::{End, NodeDue};
+use super::node::{End, Node, NodeDue};
 use super::replies::DIRECT;
 use super::tiers::PACE_MS;
 use super::{Due, FIRST, Halt, LoanPath, SPACE_EVERY, Step, World, broken, check};
@@ -198,6 +198,7 @@ impl World {
             return broken("it does not stop");
         }
         self.await_loans()?;
+        self.await_effects()?;
         self.check_holdings()?;
         self.check_places()?;
         self.end(End::Clean);
@@ -220,6 +221,16 @@ impl World {
             if self.env.now > until {
                 return broken("a loan of the key buffer is never returned");
             }
+        }
+        Ok(())
+    }
+
+    /// A stop does not wait for an erasure, so its effects may end later.
+    fn await_effects(&mut self) -> Step<()> {
+        let until = self.env.now + PATIENCE;
+        let is_busy = |node: &Node| node.hosts.iter().any(|host| host.shard.holdings().effects > 0);
+        while is_busy(&self.node) && self.env.now <= until {
+            self.advance()?;
         }
         Ok(())
     }
