@@ -211,8 +211,8 @@ impl FormingNotice {
             ),
             OtherQuorum(asked) => format!(
                 "{} is in another quorum of this cluster. After `corelog cluster recover`, or a \
-                 second `corelog format --standalone`, keep one of the two: stop each node of the \
-                 other, delete its quorum directory, and start it again",
+                 second `corelog format --standalone`, keep one of the two: stop all nodes of the \
+                 other, delete their quorum directories, and only then start them again",
                 node(asked)
             ),
             UnusedFoundation(asked) => format!(
