@@ -22,6 +22,7 @@ fn seeds_of_a_single_node_keep_passing() {
 #[test]
 fn seeds_of_a_cluster_keep_passing() {
     for (seed, workloads, situation) in [
+        (94, Workloads::default(), "a rebuilt replica fails again on another shard"),
         (1_799_501_080, ALL, "a recovering leader serves, since tiering is off"),
         (1_799_501_096, ALL, "a held leader commits a transaction of a sealed mirror"),
         (1_799_540_066, ALL, "a damaged replica goes offline after its successor has crashed"),

@@ -64,9 +64,12 @@ impl Storage {
     }
 
     /// Refuses further appends to a log and settles it. Returns `false`, and does nothing, while it
-    /// is truncated or its last handover is not recorded.
+    /// is truncated, its last handover is not recorded, or its old rescue file is not removed.
     pub(crate) fn freeze(&mut self, slot: LogSlot) -> bool {
-        if !self.is_open(slot) || !self.transfers.freeze(self.partition_of(slot), slot) {
+        if !self.is_open(slot)
+            || self.awaits_spent_rescue(self.partition_of(slot))
+            || !self.transfers.freeze(self.partition_of(slot), slot)
+        {
             return false;
         }
         match self.is_settled(slot) {

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::file::RescueFile;
+use crate::id::TopicPartition;
 use crate::io::context::Context;
 use crate::io::effect::FileAction;
 use crate::storage::{Operation, Storage};
@@ -46,6 +47,18 @@ impl SpentRescues {
 }
 
 impl Storage {
+    /// Whether a partition has such a file, which is then removed soon. Another shard would give
+    /// its own rescue file the same name, so the log must not leave before.
+    pub(super) fn awaits_spent_rescue(&mut self, partition: TopicPartition) -> bool {
+        let spent = &mut self.flusher.releasing.spent;
+        let is_own = |file: &RescueFile| file.partition == partition;
+        let is_named = spent.named.iter().any(is_own);
+        if is_named && !std::mem::replace(&mut spent.wants_manifest, true) {
+            self.wants_turn = true;
+        }
+        is_named || spent.omitted.iter().any(is_own)
+    }
+
     /// A new manifest is durable.
     pub(super) fn remove_spent_rescues(&mut self, cx: &mut Context<'_>) {
         for file in std::mem::take(&mut self.flusher.releasing.spent.omitted) {
