@@ -20,27 +20,27 @@ macro_rules! excuses {
 
 excuses! {
     /// A request is refused or waits while its disk is full.
-    FullDisk = [32.0, 0.0, 0.0],
+    FullDisk = [27.0, 0.0, 0.0],
     /// A request fails because a disk fault has taken its partition offline.
-    OfflinePartition = [19.0, 0.0, 0.0],
+    OfflinePartition = [18.0, 0.0, 0.0],
     /// A broker with a full or failing disk reports a failure.
-    DiskFaultNotice = [36.0, 33.0, 0.0],
+    DiskFaultNotice = [32.0, 31.0, 0.0],
     /// A broker or a controller exits after an I/O error.
-    ExitOnDiskFault = [0.0, 16.0, 29.0],
+    ExitOnDiskFault = [0.0, 15.0, 28.0],
     /// A start fails, or leaves a partition offline, after an I/O error.
-    FailedStart = [27.0, 5.0, 0.0],
+    FailedStart = [24.0, 6.0, 0.0],
     /// A move fails because the target's disk has faults.
-    FailedMove = [16.0, 0.0, 0.0],
+    FailedMove = [14.0, 0.0, 0.0],
     /// A life of a node ends while a request, a move or a stop waits for a faulty disk.
-    StalledByDisk = [1.0, 0.0, 0.0],
+    StalledByDisk = [1.5, 0.0, 0.0],
     /// A broker that was told to stop amid the faults is killed after 10 seconds.
     StalledStop = [0.0, 0.2, 0.0],
     /// A read gets bytes that a failed write or barrier has torn.
-    TornRead = [3.5, 0.2, 0.0],
+    TornRead = [0.7, 0.2, 0.0],
     /// A log cannot be read from end to end at the start of a life.
     UnverifiedLog = [7.0, 0.0, 0.0],
     /// A replica that was removed on a full disk starts offline.
-    UnrecordedRemoval = [0.2, 1.5, 0.0],
+    UnrecordedRemoval = [0.2, 0.7, 0.0],
     /// A broker with a bad or torn block reports damage.
     DefectNotice = [0.0, 28.0, 0.0],
     /// A damaged replica starts offline, or a directory starts with `lost.log.dirs`.
@@ -51,22 +51,22 @@ excuses! {
     /// The operator restarts a broker whose damaged replica is offline and the only candidate.
     OfflineCandidate = [0.0, 0.2, 0.0],
     /// A crash takes records that were acknowledged under `write.caching`.
-    CachedWrites = [29.0, 0.0, 0.0],
+    CachedWrites = [28.0, 0.0, 0.0],
     /// A response overlaps a truncation, so only its batches are checked.
-    DuringTruncation = [25.0, 0.0, 0.0],
+    DuringTruncation = [23.0, 0.0, 0.0],
     /// The model cannot know the result of a lookup in a compacted, expiring or copied log.
-    UncheckedLookup = [69.0, 0.0, 0.0],
+    UncheckedLookup = [67.0, 0.0, 0.0],
     /// A key is gone, and a tombstone without a response may have deleted it.
-    UnseenTombstone = [0.2, 0.0, 0.0],
+    UnseenTombstone = [0.6, 0.0, 0.0],
     /// A file of a compacted or expiring log is left over at the end.
     FileBeingRemoved = [0.2, 0.0, 0.0],
     /// A producer's earlier batches are forgotten, because a crash took the later ones that had
     /// displaced them.
-    DisplacedBatches = [15.0, 0.2, 0.0],
+    DisplacedBatches = [5.0, 0.2, 0.0],
     /// A producer is forgotten in a log that has deleted records.
-    DeletedProducer = [0.0, 0.7, 0.0],
+    DeletedProducer = [0.0, 0.6, 0.0],
     /// A truncation or rescan forgets a producer's batches that are only in the store.
-    OffloadedProducer = [0.0, 1.5, 0.0],
+    OffloadedProducer = [0.0, 0.8, 0.0],
     /// K9 cannot derive the producers from a log that lacks some of its batches.
     PartialLog = [0.0, 95.0, 0.0],
     /// A repair or a compaction copies a deleted batch with a wrong leader epoch.
@@ -78,34 +78,34 @@ excuses! {
     /// A broker exits because the delayed registration of an earlier life has replaced its own.
     DelayedRegistration = [0.0, 0.2, 0.0],
     /// An offset commit without a response arrives after a later one.
-    LateOffsetCommit = [0.0, 2.5, 0.0],
+    LateOffsetCommit = [0.0, 2.0, 0.0],
     /// Under `transaction.version` 1, a marker that timed out may have ended the next transaction.
-    RepeatedMarker = [0.0, 0.7, 0.0],
+    RepeatedMarker = [0.0, 0.3, 0.0],
     /// The topic allows the unclean election.
     AllowedUncleanElection = [0.0, 31.0, 0.0],
     /// The operator elects uncleanly, since every candidate is wiped or offline.
-    OperatorsElection = [0.0, 21.0, 0.0],
+    OperatorsElection = [0.0, 19.0, 0.0],
     /// A candidate whose disk was wiped is elected.
-    WipedLeader = [0.0, 11.0, 0.0],
+    WipedLeader = [0.0, 10.0, 0.0],
     /// The last leader is elected although it could not claim a clean shutdown. It must have all
     /// records.
     DoubtedLastLeader = [0.0, 38.0, 0.0],
     /// The hold of a tiered partition has the mark of an unclean election. It must lose nothing.
     HoldAsElection = [0.0, 0.2, 0.0],
     /// A rollback takes records that no other replica had.
-    RolledBackOnlyCopy = [0.0, 14.0, 0.0],
+    RolledBackOnlyCopy = [0.0, 13.0, 0.0],
     /// Kafka's controllers elect a rolled-back last leader, as they would a Java broker.
     RolledBackLastLeader = [0.0, 7.0, 0.0],
     /// A rolled-back replica is elected without eligible leader replicas, or in a topic that allows
     /// unclean elections.
-    RolledBackUncompared = [0.0, 7.0, 0.0],
+    RolledBackUncompared = [0.0, 6.0, 0.0],
     /// A wiped or rolled-back candidate lacks committed records, until it leads or rejoins.
     HarmedCandidate = [0.0, 67.0, 0.0],
     /// A replica stays eligible through an unclean election, with the earlier history.
     ForkedReplica = [0.0, 2.0, 0.0],
     /// After an unclean election, a broker other than the new leader responds or appends. Its
     /// batches must have been committed once.
-    FormerHistory = [0.0, 22.0, 0.0],
+    FormerHistory = [0.0, 19.0, 0.0],
     /// After an unclean election, a replica has other batches below the leader's log start offset.
     BelowLeaderStart = [0.0, 0.2, 0.0],
     /// Replicas or a backup differ in a key or a marker that a lost batch had superseded.
@@ -114,52 +114,52 @@ excuses! {
     LostProducer = [0.0, 24.0, 0.0],
     /// A transaction is torn or stays open, after a partition that transactions use has lost
     /// batches.
-    LostTransactions = [0.0, 4.5, 0.0],
+    LostTransactions = [0.0, 3.5, 0.0],
     /// A group goes back, after `__consumer_offsets` has lost batches.
-    LostGroups = [0.0, 2.5, 0.0],
+    LostGroups = [0.0, 2.0, 0.0],
     /// A queue repeats records or needs a reset, after its coordinator has lost batches.
-    LostShareState = [0.0, 2.0, 0.0],
+    LostShareState = [0.0, 1.5, 0.0],
     /// A queue skips a record that an unclean election has put in the place of a later epoch's.
     RevivedRecords = [0.0, 0.2, 0.0],
     /// A mirror's scan differs in a key of a lost or unacknowledged batch.
     LostMirrorKeys = [0.0, 1.5, 0.0],
     /// Acquisitions without a response may have brought a record to its delivery limit.
-    UnansweredAcquisition = [0.2, 3.5, 0.0],
+    UnansweredAcquisition = [0.2, 4.0, 0.0],
     /// A reset or deletion of a share group that may still arrive repeats records, or removes the
     /// state.
-    LateGroupChange = [0.2, 0.7, 0.0],
+    LateGroupChange = [0.2, 0.5, 0.0],
     /// A seal's marker for deleted records follows a local batch.
     LateAbort = [0.2, 0.2, 0.0],
     /// Under `delete.retention.ms=0`, compaction overtakes a mirror's scan or removes the seal's
     /// markers unread.
-    PurgedAtOnce = [0.2, 4.0, 0.0],
+    PurgedAtOnce = [0.3, 3.5, 0.0],
     /// A tiered log reports the start offset 0 until it has read its manifest.
     UnknownLogStart = [0.5, 0.0, 0.0],
     /// A leader appends below the store's end, after a rollback of the only copy or while tiering
     /// was off.
     UnheldLeader = [0.2, 1.5, 0.0],
     /// Uploaded records count as deletable in a topic whose tiering may be turned off.
-    MayTurnTieringOff = [11.0, 26.0, 0.0],
+    MayTurnTieringOff = [11.0, 27.0, 0.0],
     /// With uploads disabled, the store does not reach a follower's local start.
     NoUploads = [0.2, 0.2, 0.0],
     /// A quorum is recovered from a survivor, which may lack acknowledged changes.
-    LostMajority = [0.0, 0.0, 9.0],
+    LostMajority = [0.0, 0.0, 8.0],
     /// A second quorum is seeded, or a node logs an error, after a wipe while forming or a lost
     /// majority.
-    SecondQuorum = [0.0, 0.0, 4.5],
+    SecondQuorum = [0.0, 0.0, 4.0],
     /// A rolled-back voter counts as having a batch, until it has caught up.
     RolledBackVoter = [0.0, 0.0, 9.0],
     /// A grown node that was restored to before its quorum refuses to join, and the operator
     /// empties it.
     RestoredGrownNode = [0.0, 0.0, 0.2],
     /// A node that is no voter does not know the leader, since the voters have moved.
-    FormerAddresses = [0.0, 0.0, 0.8],
+    FormerAddresses = [0.0, 0.0, 0.7],
     /// A voter has lost its directory and has moved, so rest may take a restart wait longer.
     SilentVoter = [0.0, 0.0, 0.2],
     /// A deposed controller hands out its block of producer ids after its successor's.
     DeposedController = [0.0, 0.0, 0.2],
     /// A controller logs an unclean election for a model broker that has lost its epoch.
-    LostBrokerEpoch = [0.0, 0.0, 1.5],
+    LostBrokerEpoch = [0.0, 0.0, 0.9],
 }
 
 /// A count fails a run if chance alone gives it less often than this, at the stated share.
