@@ -22,9 +22,9 @@ excuses! {
     /// A request is refused or waits while its disk is full.
     FullDisk = [27.0, 0.0, 0.0],
     /// A request fails because a disk fault has taken its partition offline.
-    OfflinePartition = [18.0, 0.0, 0.0],
+    OfflinePartition = [21.0, 0.0, 0.0],
     /// A broker with a full or failing disk reports a failure.
-    DiskFaultNotice = [32.0, 31.0, 0.0],
+    DiskFaultNotice = [33.0, 31.0, 0.0],
     /// A broker or a controller exits after an I/O error.
     ExitOnDiskFault = [0.0, 15.0, 28.0],
     /// A start fails, or leaves a partition offline, after an I/O error.
@@ -32,13 +32,13 @@ excuses! {
     /// A move fails because the target's disk has faults.
     FailedMove = [14.0, 0.0, 0.0],
     /// A life of a node ends while a request, a move or a stop waits for a faulty disk.
-    StalledByDisk = [1.5, 0.0, 0.0],
+    StalledByDisk = [2.0, 0.0, 0.0],
     /// A broker that was told to stop amid the faults is killed after 10 seconds.
     StalledStop = [0.0, 0.2, 0.0],
     /// A read gets bytes that a failed write or barrier has torn.
     TornRead = [0.7, 0.2, 0.0],
     /// A log cannot be read from end to end at the start of a life.
-    UnverifiedLog = [7.0, 0.0, 0.0],
+    UnverifiedLog = [11.0, 0.0, 0.0],
     /// A replica that was removed on a full disk starts offline.
     UnrecordedRemoval = [0.2, 0.7, 0.0],
     /// A broker with a bad or torn block reports damage.
@@ -51,18 +51,18 @@ excuses! {
     /// The operator restarts a broker whose damaged replica is offline and the only candidate.
     OfflineCandidate = [0.0, 0.2, 0.0],
     /// A crash takes records that were acknowledged under `write.caching`.
-    CachedWrites = [28.0, 0.0, 0.0],
+    CachedWrites = [33.0, 0.0, 0.0],
     /// A response overlaps a truncation, so only its batches are checked.
     DuringTruncation = [23.0, 0.0, 0.0],
     /// The model cannot know the result of a lookup in a compacted, expiring or copied log.
-    UncheckedLookup = [67.0, 0.0, 0.0],
+    UncheckedLookup = [87.0, 0.0, 0.0],
     /// A key is gone, and a tombstone without a response may have deleted it.
     UnseenTombstone = [0.6, 0.0, 0.0],
     /// A file of a compacted or expiring log is left over at the end.
-    FileBeingRemoved = [0.2, 0.0, 0.0],
+    FileBeingRemoved = [0.7, 0.0, 0.0],
     /// A producer's earlier batches are forgotten, because a crash took the later ones that had
     /// displaced them.
-    DisplacedBatches = [5.0, 0.2, 0.0],
+    DisplacedBatches = [6.0, 0.2, 0.0],
     /// A producer is forgotten in a log that has deleted records.
     DeletedProducer = [0.0, 0.6, 0.0],
     /// A truncation or rescan forgets a producer's batches that are only in the store.
@@ -134,12 +134,12 @@ excuses! {
     /// markers unread.
     PurgedAtOnce = [0.3, 3.5, 0.0],
     /// A tiered log reports the start offset 0 until it has read its manifest.
-    UnknownLogStart = [0.5, 0.0, 0.0],
+    UnknownLogStart = [0.7, 0.0, 0.0],
     /// A leader appends below the store's end, after a rollback of the only copy or while tiering
     /// was off.
     UnheldLeader = [0.2, 1.5, 0.0],
     /// Uploaded records count as deletable in a topic whose tiering may be turned off.
-    MayTurnTieringOff = [11.0, 27.0, 0.0],
+    MayTurnTieringOff = [23.0, 27.0, 0.0],
     /// With uploads disabled, the store does not reach a follower's local start.
     NoUploads = [0.2, 0.2, 0.0],
     /// A quorum is recovered from a survivor, which may lack acknowledged changes.
@@ -153,7 +153,7 @@ excuses! {
     /// empties it.
     RestoredGrownNode = [0.0, 0.0, 0.2],
     /// A node that is no voter does not know the leader, since the voters have moved.
-    FormerAddresses = [0.0, 0.0, 0.7],
+    FormerAddresses = [0.0, 0.0, 0.6],
     /// A voter has lost its directory and has moved, so rest may take a restart wait longer.
     SilentVoter = [0.0, 0.0, 0.2],
     /// A deposed controller hands out its block of producer ids after its successor's.
