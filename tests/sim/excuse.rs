@@ -69,10 +69,15 @@ excuses! {
     OffloadedProducer = [0.0, 0.8, 0.0],
     /// K9 cannot derive the producers from a log that lacks some of its batches.
     PartialLog = [0.0, 95.0, 0.0],
+    /// The same in a log that keeps all records, after a skip of damage, or after an unclean
+    /// election in a tiered topic.
+    UnknownHistory = [0.0, 30.0, 0.0],
     /// A repair or a compaction copies a deleted batch with a wrong leader epoch.
     DeletedBatchEpoch = [0.2, 0.7, 0.0],
     /// A leader commits a batch and loses its log in one turn. The whole ISR must have the batch.
     UnseenCommit = [0.0, 0.2, 0.0],
+    /// A held leader has committed a batch, which the audit checks only at its release.
+    HeldCommit = [0.0, 2.0, 0.0],
     /// A deposed leader responds from its own state.
     DeposedLeader = [0.2, 2.5, 0.0],
     /// A broker exits because the delayed registration of an earlier life has replaced its own.
@@ -119,6 +124,10 @@ excuses! {
     LostGroups = [0.0, 2.0, 0.0],
     /// A queue repeats records or needs a reset, after its coordinator has lost batches.
     LostShareState = [0.0, 1.5, 0.0],
+    /// A queue reports that its state is beyond the log's end, after an unclean election.
+    LostLogEnd = [0.0, 3.0, 0.0],
+    /// A queue need not deliver the records of a key that a lost batch had superseded.
+    LostQueueKeys = [0.0, 8.0, 0.0],
     /// A queue skips a record that an unclean election has put in the place of a later epoch's.
     RevivedRecords = [0.0, 0.2, 0.0],
     /// A mirror's scan differs in a key of a lost or unacknowledged batch.

@@ -293,7 +293,8 @@ impl Ledger {
             }
         }
         if !self.follow_history(broker, old, is_restarted) {
-            return Ok(());
+            let is_leader = matches!(role, Role::Leader { .. });
+            return if is_leader { Ok(()) } else { self.check_former_watermark(broker) };
         }
         let replica = &self.replicas[&broker];
         if let Some(batch) = replica.last_below(high.min(self.end)) {
@@ -366,7 +367,10 @@ impl Ledger {
             records.retain(|one| latest[&one.key] == one.offset && !one.is_tombstone());
         }
         let lost_keys = BTreeSet::from_iter(self.lost_keys());
-        records.retain(|one| !lost_keys.contains(&one.key) && !self.is_skipped(one.offset));
+        records.retain(|one| {
+            !Excuse::LostQueueKeys.covers(lost_keys.contains(&one.key))
+                && !self.is_skipped(one.offset)
+        });
         records.iter().map(|one| one.offset).filter(|at| *at >= self.highest_start).collect()
     }
 

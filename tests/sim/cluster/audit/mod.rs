@@ -256,8 +256,8 @@ fn check_election(topic: &TopicPlan, new: &Partition, doubted: &BTreeSet<BrokerI
 /// The committed batches, unless a replica may have had others that it no longer has.
 fn whole(ledger: &Ledger) -> Option<&[Rc<Batch>]> {
     let is_known = (ledger.is_clean() || !ledger.topic.may_tier()) && !ledger.was_skipped();
-    (is_known && !ledger.topic.is_compacted() && !ledger.topic.expires())
-        .then_some(&ledger.committed[..])
+    let keeps_all = !ledger.topic.is_compacted() && !ledger.topic.expires();
+    (keeps_all && !Excuse::UnknownHistory.covers(!is_known)).then_some(&ledger.committed[..])
 }
 
 /// Updates the copy of a replica, and checks the change.

@@ -48,7 +48,9 @@ impl Audit {
     /// Whether a loss of records explains a share coordinator's report.
     pub(crate) fn explains(&self, loss: &Loss) -> bool {
         match loss {
-            Loss::LogEnd { key, .. } => !self.ledgers[&key.partition].is_clean(),
+            Loss::LogEnd { key, .. } => {
+                Excuse::LostLogEnd.covers(!self.ledgers[&key.partition].is_clean())
+            }
             Loss::Records(..) => {
                 let mut all = self.ledgers.values();
                 all.any(|one| one.topic.name == SHARE_GROUP_STATE && one.was_skipped())

@@ -13,7 +13,9 @@ use super::Ledger;
 use crate::sim::batch::{Batch, Record};
 use crate::sim::cluster::audit::replica::View;
 use crate::sim::cluster::controller::{Partition, Source};
+use crate::sim::cluster::ensure;
 use crate::sim::excuse::Excuse;
+use crate::sim::world::Step;
 
 /// What has become of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -139,6 +141,22 @@ impl Ledger {
             self.compare(id);
         }
         true
+    }
+
+    /// K4 for a follower after an unclean election: its high watermark may be of an earlier
+    /// history, but it has passed only batches that were committed once.
+    pub(super) fn check_former_watermark(&self, id: BrokerId) -> Step<()> {
+        let replica = &self.replicas[&id];
+        let Some(batch) = replica.last_below(replica.view.high_watermark) else { return Ok(()) };
+        // What a held leader commits enters the history only at its release.
+        let is_pending =
+            self.compared_epoch.is_none() && Some(batch.header.leader_epoch) >= self.unclean_epoch;
+        let is_known = self.has(batch)
+            || Excuse::HeldCommit.covers(is_pending)
+            || Excuse::FormerHistory.covers(self.was_committed(batch))
+            || self.is_unconfirmed(batch);
+        ensure!(is_known, "K4: {:?} is below the high watermark, uncommitted", batch.header);
+        Ok(())
     }
 
     /// Finds the committed batches that a new leader lacks, other than those that it has deleted.
