@@ -195,7 +195,12 @@ impl<C: Coordinator> Coordinators<C> {
         match results.pop() {
             None => {}
             Some(Ok(fetched)) if fetched.pieces.is_empty() => {
-                self.not_loaded(slot, "it ends too early", cx);
+                // Offsets may have gaps, so the next batch can lie above the high watermark.
+                if loading.until.is_none_or(|until| fetched.high_watermark < until) {
+                    self.pause(slot, cx);
+                } else {
+                    self.not_loaded(slot, "it ends too early", cx);
+                }
             }
             Some(Ok(fetched)) => {
                 loading.check = BatchCheck::of(&fetched.pieces);
