@@ -71,7 +71,8 @@ install_python() {
     if ! current python "$clients/python/requirements.txt"; then
         rm -rf "$cache/venv"
         python3 -m venv "$cache/venv"
-        "$cache/venv/bin/pip" install --quiet --requirement "$clients/python/requirements.txt" >&2
+        "$cache/venv/bin/pip" install --quiet --no-compile \
+            --requirement "$clients/python/requirements.txt" >&2
         stamped
     fi
     # This list has the rest. It leaves out grpcio, which the protoc of grpcio-tools does not need.
