@@ -189,10 +189,10 @@ class Node:
             # The other threads run on until one has been scheduled to take the signal.
             os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
-    def await_exit(self) -> int:
+    def await_exit(self, seconds: float = STOP_S) -> int:
         assert self.process is not None
         try:
-            return self.process.wait(STOP_S)
+            return self.process.wait(seconds)
         except subprocess.TimeoutExpired:
             raise AssertionError(f"{self} did not exit; {last_lines(self.log)}") from None
 

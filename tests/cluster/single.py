@@ -9,6 +9,7 @@ A node is returned before its start, and a change of its `settings` takes effect
 import fcntl
 import functools
 import shutil
+import signal
 import subprocess
 import tempfile
 from pathlib import Path
@@ -28,6 +29,7 @@ from .nodes import (
     write_meta,
 )
 
+ARCHIVE_S = 900
 SMALL: Settings = {
     "memory.per.core": "128MiB",
     "journal.file.bytes": "8MiB",
@@ -117,5 +119,7 @@ def install_kafka(kafka: str = USUAL_KAFKA) -> None:
             shutil.copytree(node.data, node.template)
             node.jvm = [*JVM, "-Xmx1g", f"-XX:ArchiveClassesAtExit={classes}", "-cp", f"{jars}/*"]
             with node:
-                node.stop()
+                node.send(signal.SIGTERM)
+                # Writing the archive takes far longer than a stop.
+                node.await_exit(ARCHIVE_S)
             classes.rename(built)
