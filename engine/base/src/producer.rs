@@ -31,7 +31,7 @@ mod snapshot;
 mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::{Bound, RangeInclusive};
+use std::ops::{Bound, Range, RangeInclusive};
 
 use self::ages::Ages;
 use self::awaited::Awaited;
@@ -429,6 +429,12 @@ impl Producers {
     /// No snapshot will be taken as of a log that ends before `end`.
     pub fn recorded(&mut self, end: Offset) {
         self.transactions.forget_before(end);
+    }
+
+    /// One file replaces the segments with these offsets. A transaction that began in them gets the
+    /// position of that file's start. The next snapshot must be a whole one.
+    pub fn forget_positions(&mut self, segments: Range<Offset>) {
+        self.transactions.forget_positions(segments);
     }
 
     /// Takes in a snapshot. Incremental ones come in the order in which they were encoded.

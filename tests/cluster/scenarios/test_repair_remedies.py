@@ -1,13 +1,11 @@
-"""Follows the remedies for a repair that the network, a disk or a transaction blocks."""
-
-import subprocess
+"""Follows the remedies for a repair that the network, a disk or a lost record blocks."""
 
 from confluent_kafka import Producer
 
 from .. import machine, voters
 from ..admin import PATIENCE_S
 from ..client import client_settings
-from ..commands import ask, await_finding, await_health, command, corelog, printed_command
+from ..commands import ask, await_finding, await_health, corelog, printed_command
 from ..disks import damage, disk, evict, segments, unwritable
 from ..faults import hosts, link
 from ..nodes import Node
@@ -75,7 +73,7 @@ def test_failing_disk(stage: Stage) -> None:
 
 @IDLE
 def test_open_transaction(stage: Stage) -> None:
-    """No replica has record 1, and its skip must wait for the transaction of record 0."""
+    """No replica has record 1, and its skip leaves the transaction of record 0 open."""
     nodes, topic, name = stage.cluster.brokers[:2], "undecided", "forgotten"
     stage.admin.create(topic, [[node.id for node in nodes]], segment_ms=1, min_insync_replicas=2)
     producer = Producer(client_settings(stage.cluster, name) | {
@@ -89,11 +87,8 @@ def test_open_transaction(stage: Stage) -> None:
     evict(stage, topic, *nodes)
     damage(*(segments(stage, node, topic)[1] for node in nodes))
     skip = printed_command(await_finding(stage, "repair_blocked", f"{topic}-0", "skip-damage"))
-    done = subprocess.run(command(stage, skip), text=True, capture_output=True, check=False,
-                          timeout=PATIENCE_S)
-    assert done.returncode != 0 and "it keeps trying" in done.stderr, done
-    finding = await_finding(stage, "repair_blocked", "an open transaction", "topic describe")
-    transaction, = ask(stage, printed_command(finding))["open_transactions"]
+    corelog(stage, skip)
+    transaction, = ask(stage, f"topic describe {topic}")["open_transactions"]
     assert transaction["start_offset"] == 0, transaction
     owner, = (one for one in ask(stage, "transaction list")["transactions"]
               if one["producer_id"] == transaction["producer_id"])

@@ -2,6 +2,7 @@
 //! has changed last, so that a snapshot can say what was so at an earlier end of the log.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 
 use crate::id::{Offset, ProducerEpoch, ProducerId};
 use crate::position::{Boundary, Position};
@@ -22,7 +23,7 @@ pub(super) struct Transactions {
 pub struct OpenTransaction {
     /// Whose.
     pub producer: ProducerId,
-    /// Where its first batch is.
+    /// Where its first batch is, or the start of that segment if a repair has rewritten it.
     pub position: Position,
 }
 
@@ -93,6 +94,17 @@ impl Transactions {
         let recent = self.changes.iter().rev().take_while(|change| change.at >= high);
         let ended = recent.filter_map(|change| change.before.open);
         open.into_iter().chain(ended).min_by_key(|first| first.offset)
+    }
+
+    /// Moves every position in these segments to the start of the first one.
+    pub(super) fn forget_positions(&mut self, segments: Range<Offset>) {
+        let open = self.open.values_mut().map(|open| &mut open.position);
+        let earlier = self.changes.iter_mut().filter_map(|change| change.before.open.as_mut());
+        for position in open.chain(earlier.map(|first| &mut first.position)) {
+            if segments.contains(&position.segment) {
+                *position = Position::start_of(segments.start);
+            }
+        }
     }
 
     /// A producer was this before the batch at `at`.

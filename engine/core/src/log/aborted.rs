@@ -104,7 +104,7 @@ impl Log {
     }
 
     /// The first record of an open transaction, or else the high watermark. A marker counts once it
-    /// is below that.
+    /// is below that. The position may be that of an earlier batch.
     #[must_use]
     pub fn last_stable(&self) -> Boundary {
         let (high, start) = (self.high_watermark(), self.watermarks.log_start());

@@ -32,10 +32,10 @@ pub struct Replacement {
 }
 
 impl Replacement {
-    /// Whether the batches below an offset may change their positions. A log knows the first batch
-    /// of an undecided transaction by its position.
+    /// Whether every transaction that began below an offset has a committed marker. A copy needs
+    /// that, since it learns the aborted transactions from the other replica's batches.
     #[must_use]
-    pub fn may_move(log: &Log, until: Offset) -> bool {
+    pub fn is_decided(log: &Log, until: Offset) -> bool {
         let unstable = log.producers.first_unstable(log.high_watermark_offset());
         unstable.is_none_or(|first| first.offset >= until)
     }
@@ -55,6 +55,8 @@ impl Replacement {
         for (sources, file) in &self.files {
             freed += log.swap_segments(sources, *file).expect("the log has the replaced segments");
             until = sources[sources.len() - 1].end.next_offset;
+            // The manifest gets all producers together with the new files.
+            log.producers.forget_positions(file.segment.base..until);
         }
         // Another replica's first batch may have deleted records.
         log.cleaning.trimmed = Offset::ZERO;

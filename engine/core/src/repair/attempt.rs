@@ -102,7 +102,7 @@ impl Attempt {
             lack: None,
             rewrite: Some(Rewrite { recipe, output: Output::new(log.config().index_spacing) }),
             peers,
-            was_decided: Replacement::may_move(log, sources[sources.len() - 1].end.next_offset),
+            was_decided: Replacement::is_decided(log, sources[sources.len() - 1].end.next_offset),
             file: Some(log.next_cleaned(sources[0].segment)),
             sources,
             sealed: Replacement::default(),
@@ -335,19 +335,19 @@ impl Attempt {
 
     fn replace(&mut self, storage: &mut Storage) -> Result<RepairNotice, Obstacle> {
         let (segment, end) = (self.sources[0].segment, self.end());
-        let may_move =
-            self.was_decided && Replacement::may_move(storage.any_log_mut(self.slot), end);
+        let is_decided =
+            self.was_decided && Replacement::is_decided(storage.any_log_mut(self.slot), end);
         let notice = match self.rewrite.take().expect("no job runs").recipe {
-            Recipe::Patch(patch) if may_move || !patch.moves_batches() => match patch.dropped() {
+            Recipe::Patch(patch) => match patch.dropped() {
                 [] => RepairNotice::Patched(segment, self.peers.used.clone(), self.has_used_store),
                 dropped => RepairNotice::Skipped(segment, dropped.to_vec()),
             },
             Recipe::Copy(_) if self.peers.is_overtaken => return Err(Obstacle::Changed),
-            Recipe::Copy(copy) if may_move => {
+            Recipe::Copy(copy) if is_decided => {
                 self.sealed.history = Some(copy.into_history(self.peers.purged));
                 RepairNotice::Copied(end, self.peers.used[0])
             }
-            _ => return Err(Obstacle::Undecided),
+            Recipe::Copy(_) => return Err(Obstacle::Undecided),
         };
         storage.replace_segments(self.slot, std::mem::take(&mut self.sealed));
         Ok(notice)

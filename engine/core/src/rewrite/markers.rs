@@ -1,8 +1,14 @@
 //! Writes the transaction markers of dropped offsets again.
 //!
-//! The log knows its abort markers. Every other transaction of the segment is committed, since no
-//! offset is dropped while one is open. A commit marker outside its producer's aborted transactions
-//! is therefore always true: at worst it ends nothing, or splits a committed transaction in two.
+//! The log knows its abort markers and its open transactions. Every other transaction of the
+//! segment has a commit marker. That decision is final even above the high watermark, since the
+//! coordinator has stored it first. A commit marker outside its producer's aborted and open
+//! transactions is therefore always true: at worst it ends nothing, or splits a committed
+//! transaction in two.
+//!
+//! An open transaction is treated as one that aborts after the log's end, which suits both
+//! outcomes. If its first batch is dropped, an empty batch begins it, so that a replica that
+//! fetches the file has the same last stable offset.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -13,6 +19,9 @@ use crate::record::batch::stamp;
 use crate::record::{BatchHeader, Marker, TransactionEnd};
 use crate::rewrite::output::Output;
 
+/// An offset after every marker.
+const NEVER: Offset = Offset(i64::MAX);
+
 /// A producer's transaction at the end of the new file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
@@ -20,15 +29,18 @@ enum State {
     Committing,
     /// The file has no batch of the producer. An earlier segment may have left one open.
     Unknown,
-    /// It has ended, or will abort.
+    /// It has ended, or may abort.
     Settled,
 }
 
 /// The transactions of one segment.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Markers {
-    /// The first offsets of aborted transactions, by producer and marker.
+    /// The first offsets of aborted transactions, by producer and marker. An open one has its
+    /// marker at [`NEVER`].
     aborted: BTreeMap<(ProducerId, Offset), Offset>,
+    /// The producers of the open transactions, by first offset.
+    open: BTreeMap<Offset, (ProducerId, ProducerEpoch)>,
     /// The markers whose offsets are known.
     known: BTreeMap<Offset, ProducerId>,
     producers: BTreeMap<ProducerId, (ProducerEpoch, State)>,
@@ -53,6 +65,12 @@ impl Markers {
             markers.known.insert(one.last, one.producer);
             if one.stable >= end {
                 break;
+            }
+        }
+        for producer in log.producers().iter() {
+            if let Some(first) = producer.open.filter(|first| *first < end) {
+                markers.aborted.insert((producer.id, NEVER), first);
+                markers.open.insert(first, (producer.id, producer.epoch));
             }
         }
         markers
@@ -107,7 +125,7 @@ impl Markers {
         for wanted in [State::Committing, State::Unknown] {
             let found = self.producers.iter().filter(|(_, (_, state))| *state == wanted);
             let ids = found.map(|(id, _)| *id).filter(|id| !committed.contains(id));
-            let limit = |id| self.next_aborted(id, gap.start).unwrap_or(Offset(i64::MAX));
+            let limit = |id| self.next_aborted(id, gap.start).unwrap_or(NEVER);
             let open: BTreeSet<(Offset, ProducerId)> = ids.map(|id| (limit(id), id)).collect();
             for (until, id) in open {
                 // Reserving the latest offset leaves the earlier ones to more urgent producers.
@@ -122,36 +140,45 @@ impl Markers {
         chosen.into_iter().map(|(_, id)| id).collect()
     }
 
-    /// Writes the markers of a gap. Returns the offset of the last one.
+    /// Writes the markers of a gap, and the beginnings of its open transactions. Returns the offset
+    /// of the last batch.
     pub(super) fn write(
         &mut self,
         gap: Range<Offset>,
         epochs: &Epochs,
         output: &mut Output,
     ) -> Option<Offset> {
-        let mut planned = BTreeMap::new();
+        let beginnings = self.open.range(gap.clone()).map(|(first, (id, _))| (*first, (*id, None)));
+        let mut planned = BTreeMap::from_iter(beginnings);
         // The producers whose first known marker commits, and all that have one.
         let (mut committed, mut ended) = (BTreeSet::new(), BTreeSet::new());
-        for (&offset, &id) in self.known.range(gap.clone()) {
+        let known = self.known.range(gap.clone());
+        for (&offset, &id) in known.filter(|(offset, _)| !self.open.contains_key(offset)) {
             if self.aborted.contains_key(&(id, offset)) {
-                planned.insert(offset, (id, TransactionEnd::Aborted));
+                planned.insert(offset, (id, Some(TransactionEnd::Aborted)));
                 ended.insert(id);
             } else if !self.is_aborted(id, offset) {
-                planned.insert(offset, (id, TransactionEnd::Committed));
+                planned.insert(offset, (id, Some(TransactionEnd::Committed)));
                 committed.extend(ended.insert(id).then_some(id));
             }
         }
         let free = (gap.start.0..gap.end.0).map(Offset).filter(|one| !planned.contains_key(one));
         let free: BTreeSet<Offset> = free.take(self.producers.len()).collect();
         for (id, offset) in self.by_urgency(&gap, free.clone(), &committed).into_iter().zip(free) {
-            planned.insert(offset, (id, TransactionEnd::Committed));
+            planned.insert(offset, (id, Some(TransactionEnd::Committed)));
         }
         for (&base_offset, &(id, end)) in &planned {
+            let leader_epoch = epochs.at(base_offset).unwrap_or_default();
+            let Some(end) = end else {
+                let producer = self.open[&base_offset];
+                self.note(&output.push_beginning((base_offset, leader_epoch), producer));
+                continue;
+            };
             let epoch = self.producers.get(&id).map_or(ProducerEpoch(0), |(epoch, _)| *epoch);
             let marker = Marker { end, coordinator_epoch: 0 };
             let (header, batch) = marker.batch(id, epoch, Timestamp::NONE);
             let (header, mut batch) = (BatchHeader { base_offset, ..header }, batch.to_vec());
-            stamp(&mut batch, base_offset, epochs.at(base_offset).unwrap_or_default());
+            stamp(&mut batch, base_offset, leader_epoch);
             self.note(&header);
             output.push(&header, &batch);
         }

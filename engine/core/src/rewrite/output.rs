@@ -42,23 +42,26 @@ impl Output {
     /// Appends the empty batch that ends a skipped range. It takes consumers and followers past
     /// the range even if no record follows.
     pub(super) fn push_placeholder(&mut self, offset: Offset, leader_epoch: LeaderEpoch) {
-        let header = BatchHeader {
-            base_offset: offset,
-            batch_length: 0,
-            leader_epoch,
-            crc: 0,
-            attributes: Attributes::default(),
-            last_offset_delta: 0,
-            base_timestamp: Timestamp::NONE,
-            max_timestamp: Timestamp::NONE,
-            producer_id: ProducerId(-1),
-            producer_epoch: ProducerEpoch(-1),
-            base_sequence: Sequence::NONE,
-            record_count: 0,
-        };
+        self.push_empty(&empty(offset, leader_epoch));
+    }
+
+    /// Appends the empty batch that begins an open transaction in place of its lost first batch.
+    pub(super) fn push_beginning(
+        &mut self,
+        (offset, leader_epoch): (Offset, LeaderEpoch),
+        (producer_id, producer_epoch): (ProducerId, ProducerEpoch),
+    ) -> BatchHeader {
+        let attributes = Attributes::default().transactional();
+        let header =
+            BatchHeader { attributes, producer_id, producer_epoch, ..empty(offset, leader_epoch) };
+        self.push_empty(&header);
+        header
+    }
+
+    fn push_empty(&mut self, header: &BatchHeader) {
         let mut batch = Vec::new();
-        put_empty(&header, &mut batch);
-        self.push(&header, &batch);
+        put_empty(header, &mut batch);
+        self.push(header, &batch);
     }
 
     pub(super) fn take_blocks(&mut self) -> Option<(u64, SlabSlice)> {
@@ -85,9 +88,31 @@ impl Output {
     }
 }
 
-/// Whether a skip has written this batch: a placeholder, or a marker in place of a lost one.
+/// The header of a batch without records, producer and time.
+fn empty(offset: Offset, leader_epoch: LeaderEpoch) -> BatchHeader {
+    BatchHeader {
+        base_offset: offset,
+        batch_length: 0,
+        leader_epoch,
+        crc: 0,
+        attributes: Attributes::default(),
+        last_offset_delta: 0,
+        base_timestamp: Timestamp::NONE,
+        max_timestamp: Timestamp::NONE,
+        producer_id: ProducerId(-1),
+        producer_epoch: ProducerEpoch(-1),
+        base_sequence: Sequence::NONE,
+        record_count: 0,
+    }
+}
+
+/// Whether a skip has written this batch: a placeholder, or the beginning or the marker of a
+/// transaction in place of a lost one.
 pub(crate) fn is_substitute(header: &BatchHeader) -> bool {
-    is_placeholder(header) || (header.max_timestamp == Timestamp::NONE && header.is_control())
+    let is_beginning =
+        header.is_transactional() && header.count() == 0 && header.base_sequence == Sequence::NONE;
+    is_placeholder(header)
+        || (header.max_timestamp == Timestamp::NONE && (header.is_control() || is_beginning))
 }
 
 /// The batches up to the first one that is incomplete or fails its CRC.

@@ -73,7 +73,6 @@ pub struct Patch {
     /// No replica has the offsets from `next` up to this one.
     lost_until: Offset,
     misses: Misses,
-    moves_batches: bool,
     is_merged: bool,
     dropped: Vec<Range<Offset>>,
 }
@@ -105,7 +104,6 @@ impl Patch {
             has_gap: false,
             lost_until: Offset::ZERO,
             misses: Misses::default(),
-            moves_batches: false,
             is_merged: false,
             dropped: Vec::new(),
         }
@@ -114,12 +112,6 @@ impl Patch {
     /// Takes the segment's index file, before any other input.
     pub(crate) fn take_index(&mut self, log: &Log, file: &[u8]) {
         self.points = Expected::whole(log, self.source.segment.base, file).points;
-    }
-
-    /// Whether any batch has another position in the new file.
-    #[must_use]
-    pub fn moves_batches(&self) -> bool {
-        self.moves_batches
     }
 
     /// Whether the new file may have records that this log had compacted away.
@@ -157,7 +149,7 @@ impl Patch {
     pub(super) fn take(&mut self, input: Input, output: &mut Output) -> Result<(), Rejection> {
         match (input, self.hole()) {
             (Input::Own(bytes), None) => return self.take_own(&bytes, output),
-            (Input::Own(_), Some(hole)) if hole.until <= self.log_start => self.end_hole(output),
+            (Input::Own(_), Some(hole)) if hole.until <= self.log_start => self.end_hole(),
             (Input::Own(bytes), Some(hole)) => {
                 (self.remains, self.next) = (Some(bytes), self.next.max(hole.from));
                 if let Some(header) = self.lost_header(hole) {
@@ -252,7 +244,7 @@ impl Patch {
         let point = point.ok_or(Rejection::MoreDamage(self.next))?;
         self.holes.retain(|hole| hole.end > point.at);
         self.at = self.holes.front().map_or(point.at, |hole| hole.at.min(point.at));
-        (self.moves_batches, self.offsets) = (true, OffsetCheck::default());
+        self.offsets = OffsetCheck::default();
         Ok(())
     }
 
@@ -272,7 +264,7 @@ impl Patch {
         for (header, batch) in batches {
             let room = self.room_for_stored(hole).filter(|_| purged.is_none());
             if room == Some(0) && header.base_offset >= hole.until {
-                self.end_hole(output);
+                self.end_hole();
                 break;
             }
             let left = room.and_then(|room| room.checked_sub(batch.len() as u64));
@@ -331,7 +323,7 @@ impl Patch {
             self.drop_until(self.lost_until.min(base), output);
         }
         if !is_proven {
-            (self.is_merged, self.moves_batches) = (true, true);
+            self.is_merged = true;
             if self.next < purged.min(base) {
                 self.markers.write(self.next..purged.min(base), &self.epochs, output);
             }
@@ -340,7 +332,7 @@ impl Patch {
         self.push(header, batch, output);
         self.filled += batch.len() as u64;
         if is_only || self.next == hole.until {
-            self.end_hole(output);
+            self.end_hole();
         }
         Ok(())
     }
@@ -383,7 +375,7 @@ impl Patch {
         self.lost_until = resume.map_or(hole.until, |offset| offset.min(hole.until));
         if self.lost_until == hole.until {
             self.drop_until(hole.until, output);
-            self.end_hole(output);
+            self.end_hole();
         }
     }
 
@@ -395,14 +387,13 @@ impl Patch {
                 output.push_placeholder(last, self.epochs.at(last).unwrap_or_default());
             }
             self.dropped.push(from..until);
-            (self.next, self.moves_batches) = (until, true);
+            self.next = until;
         }
     }
 
-    fn end_hole(&mut self, output: &Output) {
+    fn end_hole(&mut self) {
         let hole = self.holes.pop_front().expect("a range is being filled");
         (self.at, self.next, self.remains, self.filled) = (hole.end, hole.until, None, 0);
         (self.offsets, self.has_gap) = (OffsetCheck::default(), false);
-        self.moves_batches |= output.bytes() != self.at;
     }
 }

@@ -73,7 +73,7 @@ pub enum Obstacle {
     Unavailable(BrokerId, PeerFailure),
     /// The object store has not said whether it has the batch.
     Store(Stall),
-    /// Records that the repair would move are not committed, or their transaction is open.
+    /// Records that a copy would replace are not committed, or their transaction is open.
     Undecided,
     /// The segment has more damage than was known, at this offset.
     MoreDamage(Offset),
