@@ -148,9 +148,11 @@ impl Storage {
         }
     }
 
-    /// Whether a log's removal is recorded, and its files are gone.
-    pub(crate) fn is_removed(&self, partition: TopicPartition) -> bool {
-        self.departed.is_recorded(partition) && !self.awaits_removal(partition)
+    /// Whether a log's removal is recorded, and its files are gone, including its rescue file.
+    pub(crate) fn is_removed(&mut self, partition: TopicPartition) -> bool {
+        self.departed.is_recorded(partition)
+            && !self.awaits_removal(partition)
+            && !self.awaits_spent_rescue(partition)
     }
 
     /// Tells a removed log's default owner that it may create the next one.

@@ -221,7 +221,7 @@ pub(crate) struct Storage {
     /// Logs for whose next batch something is under way: their last block is being read, or it is
     /// being copied.
     preparing: BTreeSet<LogSlot>,
-    /// Logs whose rescue files the disk had no room for.
+    /// Logs whose rescue files wait for room on the disk, or for their names.
     unrescued: BTreeSet<LogSlot>,
     indexes: Indexes,
     suspects: Suspects,
@@ -387,6 +387,7 @@ impl Storage {
             Operation::Barrier => self.on_barrier(&outcome, cx),
             Operation::Manifest => self.on_manifest(&outcome, cx),
             Operation::Rescue(slot) => self.on_rescue(slot, &outcome, cx),
+            Operation::SpentRescue(file) => self.on_spent_rescue(file),
             Operation::LastBlock(slot) => self.on_last_block(slot, outcome, cx),
             Operation::Index { slot, segment, until } => {
                 self.on_index(slot, segment, until, outcome, cx);
@@ -429,7 +430,9 @@ impl Storage {
             Operation::Departing(_) | Operation::Arriving(_) => {
                 ("a piece of a log being moved", None)
             }
-            Operation::Removal(_) | Operation::Nothing => ("a file's end", None),
+            Operation::Removal(_) | Operation::SpentRescue(_) | Operation::Nothing => {
+                ("a file's end", None)
+            }
         })
     }
 

@@ -119,7 +119,10 @@ impl Storage {
         let Rescue::Writing(bytes) = &partition.rescue else { return };
         let (partition, bytes) = (partition.log.partition(), bytes.clone());
         let file = RescueFile { partition, start: self.version.start };
-        self.flusher.releasing.spent.keep(file);
+        if self.is_rescue_name_taken(file) {
+            self.unrescued.insert(slot);
+            return;
+        }
         let id = self.begin(Operation::Rescue(slot), cx);
         cx.file(id, FileAction::Rescue(file, bytes));
     }
@@ -161,7 +164,7 @@ impl Storage {
         }
     }
 
-    /// Tries again to write rescue files that the disk had no room for.
+    /// Tries again to write rescue files that the disk had no room for, or whose names were taken.
     pub(super) fn retry_rescues(&mut self, cx: &mut Context<'_>) {
         for slot in std::mem::take(&mut self.unrescued) {
             self.write_rescue(slot, cx);

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::file::SegmentId;
+use crate::file::{RescueFile, SegmentId};
 use crate::id::{EffectId, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::{WriteJournal, WriteSegment};
@@ -31,6 +31,8 @@ pub(super) enum Operation {
     Barrier,
     Manifest,
     Rescue(LogSlot),
+    /// The removal of a rescue file whose log is gone.
+    SpentRescue(RescueFile),
     /// The unfinished last block of a log, to append behind it.
     LastBlock(LogSlot),
     /// A large batch is being copied.

@@ -22,6 +22,7 @@ mod rare_polls;
 mod registration;
 mod remote_reads;
 mod replicas;
+mod rescues;
 mod retries;
 mod transactions;
 mod watching;
@@ -124,6 +125,7 @@ struct World {
     manifest: Vec<Bytes>,
     /// The zeros that were written over the journal.
     erased: Vec<(u16, std::ops::Range<u64>)>,
+    written_rescues: usize,
     removed_rescues: Vec<crate::file::RescueFile>,
     kept: Vec<KeptRecords>,
     quarantine: Vec<Quarantine>,
@@ -156,6 +158,7 @@ impl World {
             segment_writes: 0,
             manifest: Vec::new(),
             erased: Vec::new(),
+            written_rescues: 0,
             removed_rescues: Vec::new(),
             kept: Vec::new(),
             quarantine: Vec::new(),
@@ -227,6 +230,10 @@ impl World {
             FileAction::EraseJournal(..) if self.disk == Disk::RefusesZeros => (id, Act::Zeros),
             FileAction::EraseJournal(slot, bytes) => {
                 self.erased.push((slot, bytes));
+                (id, Act::File)
+            }
+            FileAction::Rescue(..) => {
+                self.written_rescues += 1;
                 (id, Act::File)
             }
             FileAction::RemoveRescue(file) => {
