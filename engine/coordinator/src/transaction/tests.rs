@@ -327,6 +327,48 @@ fn a_repeated_end_of_the_old_protocol_is_confirmed_only_after_a_write() {
     }
 }
 
+/// A coordinator may be deposed before it has loaded the decision, or has heard that it is durable.
+#[test]
+fn an_earlier_decision_confirms_no_end_of_the_old_protocol() {
+    for is_loaded in [false, true] {
+        for written in [Err(TransactionError::NotCoordinator), Ok(())] {
+            let mut world = World::new();
+            let who = world.begin_producer();
+            world.answer(add(who, &[0], Missing::Added { raises_epoch: false }));
+            let first = world.ask(end(who, Aborted, false));
+            if is_loaded {
+                world.write(Ok(()));
+                world.restart_before_timers();
+            }
+            let again = world.ask(end(who, Aborted, false));
+            world.pass(0);
+            if !is_loaded {
+                world.write(Ok(()));
+                assert!(matches!(world.reply(first), Some(Reply::Producer(Ok(_)))));
+            }
+            assert_eq!(world.mark(Marked::Over), Some((Aborted, who)));
+            assert!(world.reply(again).is_none() && world.write(written), "loaded: {is_loaded}");
+            let expected = written.map(|()| had(who));
+            assert!(matches!(world.reply(again), Some(Reply::Producer(told)) if told == expected));
+        }
+    }
+}
+
+#[test]
+fn a_repeated_end_does_not_delay_the_expiry_of_its_id() {
+    let mut world = World::new();
+    let who = world.begin_producer();
+    world.answer(add(who, &[0], Missing::Added { raises_epoch: false }));
+    assert_eq!(world.identity(end(who, Committed, false)), Ok(who));
+    world.pass(6 * 24 * 3_600_000);
+    let again = world.ask(end(who, Committed, false));
+    world.pass(2 * 24 * 3_600_000);
+    world.settle();
+    assert!(matches!(world.reply(again), Some(Reply::Producer(Ok(_)))));
+    let told = world.identity(end(who, Committed, false));
+    assert_eq!(told, Err(TransactionError::InvalidProducerIdMapping));
+}
+
 #[test]
 fn whoever_begins_fences_those_before() {
     let mut world = World::new();

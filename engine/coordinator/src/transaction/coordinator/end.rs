@@ -58,29 +58,33 @@ impl TransactionCoordinator {
             false => judge_earlier(transaction, request)?,
         };
         let whole = || Request::End(request.clone());
+        let reply = Reply::Producer(Ok((transaction.producer, transaction.epoch)));
+        // Without an epoch per transaction, the request may mean a later one, which only a
+        // successor knows. So its answer follows a record that is written after it has arrived,
+        // which a deposed coordinator cannot commit.
         match verdict {
-            Verdict::Begin => {}
+            Verdict::Begin if request.raises_epoch => {}
+            Verdict::Begin => {
+                self.begin_end(&request.id, (request.end, false), None, now, turn);
+                turn.then.push(Then::Answer(asker, whole(), reply));
+                return Ok(None);
+            }
             Verdict::Wait => return self.wait(&request.id, asker, whole()),
+            Verdict::Done if request.raises_epoch => return Ok(Some(reply)),
             Verdict::Done => {
-                let reply = Reply::Producer(Ok((transaction.producer, transaction.epoch)));
-                if request.raises_epoch {
-                    return Ok(Some(reply));
-                }
-                // Without an epoch per transaction, the request may mean a later one, which only
-                // a successor knows. A deposed coordinator cannot commit this record.
                 self.change(&request.id, Some(transaction.clone()), turn);
                 turn.then.push(Then::Answer(asker, whole(), reply));
                 return Ok(None);
             }
         }
         let mut next = None;
-        if request.raises_epoch && transaction.is_exhausted() {
+        if transaction.is_exhausted() {
             next = self.take_id(asker, whole(), turn);
             if next.is_none() {
                 return Ok(None);
             }
         }
-        self.begin_end(&request.id, (request.end, request.raises_epoch), next, now, turn);
+        self.begin_end(&request.id, (request.end, true), next, now, turn);
         self.wait(&request.id, asker, whole())
     }
 
@@ -240,13 +244,13 @@ impl TransactionCoordinator {
 }
 
 impl Held {
-    /// Answers whoever has asked for the end that is durable.
+    /// Answers whoever has asked for the end that is durable, if the request's epoch shows that.
     fn answer_end(&mut self, now: Timestamp, turn: &mut Turn) {
         let Transaction { stage: Stage::Ending(end), epoch, .. } = self.transaction else { return };
         let Transaction { producer, epoch: next, .. } = self.transaction.ended(end, now);
         let is_it = |(_, request): &mut (Asker, Request)| match request {
             Request::End(one) if self.transaction.is_followed_by(one.producer) => false,
-            Request::End(one) => one.end == end && !(one.raises_epoch && one.epoch == epoch),
+            Request::End(one) => one.raises_epoch && one.end == end && one.epoch != epoch,
             _ => false,
         };
         for (asker, _) in self.ending.waiting.extract_if(.., is_it) {
@@ -256,10 +260,7 @@ impl Held {
 
     /// Markers may take long: whoever waits for them is to ask again.
     fn let_go(&mut self, now: Timestamp, turn: &mut Turn) {
-        // In the old protocol, markers that fail may show that a successor has gone on.
-        if self.transaction.raises_epoch {
-            self.answer_end(now, turn);
-        }
+        self.answer_end(now, turn);
         for (asker, request) in self.ending.waiting.drain(..) {
             turn.output.replies.push((asker, request.refused(TransactionError::Concurrent)));
         }
