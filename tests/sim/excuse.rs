@@ -39,7 +39,8 @@ excuses! {
     TornRead = [0.7, 0.2, 0.0],
     /// A log cannot be read from end to end at the start of a life.
     UnverifiedLog = [11.0, 0.0, 0.0],
-    /// A replica that was removed on a full disk starts offline.
+    /// A replica starts offline that was removed on a full disk, or after a commit that a rollback
+    /// has taken.
     UnrecordedRemoval = [0.2, 0.7, 0.0],
     /// A broker with a bad or torn block reports damage.
     DefectNotice = [0.0, 28.0, 0.0],

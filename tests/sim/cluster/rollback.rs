@@ -33,6 +33,8 @@ pub(super) struct Rollback {
     copies: Vec<Directory>,
     /// Whether a journal of the copies has lost its last writes.
     lacks_commits: bool,
+    /// The number of replicas that the broker had removed by then.
+    removals: usize,
 }
 
 impl Plan {
@@ -60,14 +62,16 @@ impl Cluster {
     pub(super) fn begin_rollback(&mut self, broker: BrokerId, loss: Loss, lasts: u64) {
         let node = &mut self.broker(broker).node;
         let copies = node.directories.all_mut().map(|one| one.clone()).collect();
-        let rollback = Rollback { broker, loss, copies, lacks_commits: node.lacks_commits };
+        let (lacks_commits, removals) = (node.lacks_commits, node.removals.len());
+        let rollback = Rollback { broker, loss, copies, lacks_commits, removals };
         let delay =
             if matches!(loss, Loss::Restore | Loss::Overwrite) { lasts / 2 } else { lasts / 20 };
         self.after(delay, Action::Rollback(rollback));
     }
 
     /// Crashes the broker, alone or with all others, and rolls its disks back.
-    pub(super) fn roll_back(&mut self, Rollback { broker, loss, copies, lacks_commits }: Rollback) {
+    pub(super) fn roll_back(&mut self, rollback: Rollback) {
+        let Rollback { broker, loss, copies, lacks_commits, removals } = rollback;
         let mut stale = self.audit.ledgers.values().filter_map(|ledger| ledger.stale);
         if self.is_healed || stale.any(|other| other != broker) {
             return;
@@ -79,6 +83,7 @@ impl Cluster {
             self.end(id, ending);
         }
         let (node, rng) = (&mut self.brokers[broker.0 as usize - 1].node, &mut self.env.rng.disk);
+        let mut has_lost_tail = false;
         for mut copy in copies {
             let directory = node.directories.all_mut().find(|one| one.id == copy.id);
             let directory = directory.expect("no disk is wiped in this run");
@@ -95,8 +100,14 @@ impl Cluster {
                     node.is_stale |= copy.settled < directory.settled;
                     (directory.settled, node.is_damaged) = (copy.settled, true);
                 }
-                Loss::JournalTail => lose_journal_tail(&mut directory.disk, &copy.disk, rng),
+                Loss::JournalTail => {
+                    has_lost_tail |= lose_journal_tail(&mut directory.disk, &copy.disk, rng)
+                }
             }
+        }
+        // The metadata may have lost the deletion of a topic whose files are gone.
+        if has_lost_tail {
+            node.excuse_removals_from(removals);
         }
         node.lacks_commits = lacks_commits || loss == Loss::JournalTail;
         self.counters.count(Path::Rollback);
@@ -117,8 +128,8 @@ impl Cluster {
     }
 }
 
-/// Only a loss that recovery cannot notice: no manifest and no later journal file tells of it.
-fn lose_journal_tail(disk: &mut Disk, earlier: &Disk, rng: &mut Rng) {
+/// Only a loss of which no manifest and no later journal file tells. Returns whether there was one.
+fn lose_journal_tail(disk: &mut Disk, earlier: &Disk, rng: &mut Rng) -> bool {
     let changed = disk.names().filter(|name| contents(disk, *name) != contents(earlier, *name));
     let (mut journals, mut has_manifest) = (Vec::new(), false);
     for name in changed {
@@ -128,13 +139,15 @@ fn lose_journal_tail(disk: &mut Disk, earlier: &Disk, rng: &mut Rng) {
             _ => {}
         }
     }
-    if !has_manifest && !journals.is_empty() {
+    let is_lost = !has_manifest && !journals.is_empty();
+    if is_lost {
         let shard = rng.pick(&journals).shard;
         disk.has_lost_commits = true;
         for name in journals.into_iter().filter(|file| file.shard == shard).map(Name::Journal) {
             replace(disk, name, &contents(earlier, name));
         }
     }
+    is_lost
 }
 
 fn contents(disk: &Disk, name: Name) -> bytes::Bytes {

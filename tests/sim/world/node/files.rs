@@ -10,6 +10,7 @@ use corelog_core::io::effect::{FileAction, Quarantine};
 use corelog_core::io::event::{Event, Failure, Outcome};
 use corelog_core::log::{Allocation, KeptRecords};
 use corelog_core::manifest::record::decode;
+use corelog_core::metadata::record::DirectoryId;
 
 use super::perform::EIO;
 use super::{Node, NodeDue};
@@ -61,6 +62,14 @@ enum Act {
     Barrier(Cover),
     /// Its file is not there.
     Missing,
+}
+
+/// The files of a replica that the broker has removed.
+#[derive(Clone, Debug)]
+pub(crate) struct Removal {
+    partition: TopicPartition,
+    directory: DirectoryId,
+    files: Vec<SegmentId>,
 }
 
 impl Node {
@@ -192,23 +201,36 @@ impl Node {
         let Quarantine::Replica(partition, _) = change else {
             return self.change(shard, |disk| disk.remove(|_| false));
         };
-        self.excuse_removal(shard, partition);
+        self.excuse_removal(self.removal(shard, partition));
         self.change(shard, |disk| disk.remove(|name| name.partition() == Some(partition)))
     }
 
     fn note_removal(&mut self, shard: ShardId, partition: TopicPartition) {
+        let removal = self.removal(shard, partition);
         let host = self.host(shard);
         if (host.manifest_refused || host.draft_refused) && self.geometry.limits.cluster.is_some() {
-            self.excuse_removal(shard, partition);
+            self.excuse_removal(removal.clone());
         }
+        self.removals.push(removal);
     }
 
-    fn excuse_removal(&mut self, shard: ShardId, partition: TopicPartition) {
+    fn removal(&self, shard: ShardId, partition: TopicPartition) -> Removal {
         let Directory { id, disk, .. } = &self.directories[shard];
-        let (directory, files) =
-            self.removed_unrecorded.entry(partition).or_insert((*id, Vec::new()));
-        *directory = *id;
-        files.extend(disk.segments(partition).into_iter().map(|(file, _)| file));
+        let files = disk.segments(partition).into_iter().map(|(file, _)| file).collect();
+        Removal { partition, directory: *id, files }
+    }
+
+    fn excuse_removal(&mut self, Removal { partition, directory, files }: Removal) {
+        let known = self.removed_unrecorded.entry(partition).or_insert((directory, Vec::new()));
+        known.0 = directory;
+        known.1.extend(files);
+    }
+
+    /// A rollback has taken the commits that may have caused the removals from this one on.
+    pub(crate) fn excuse_removals_from(&mut self, first: usize) {
+        for at in first..self.removals.len() {
+            self.excuse_removal(self.removals[at].clone());
+        }
     }
 
     /// A manifest has become durable. It ends the excuse of the removals that it records.

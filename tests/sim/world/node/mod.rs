@@ -24,7 +24,7 @@ use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::remote::catalog::Input;
 use corelog_core::shard::Shard;
 
-use self::files::Doing;
+use self::files::{Doing, Removal};
 use self::loans::LoanPath;
 use self::perform::Writing;
 use super::directories::Directories;
@@ -141,9 +141,12 @@ pub(crate) struct Node {
     pub(crate) fuse: Option<u64>,
     /// The shards that have heard of a failed barrier of their disk.
     told_of_loss: BTreeSet<ShardId>,
-    /// The replicas whose files were removed while the manifest had no room to record that,
-    /// with their directory and the files, until no durable manifest needs those files.
+    /// The replicas whose files were removed while the manifest had no room to record that, or by
+    /// a commit that a rollback has taken. Each has its directory and the files, until no durable
+    /// manifest needs those files.
     removed_unrecorded: BTreeMap<TopicPartition, (DirectoryId, Vec<SegmentId>)>,
+    /// Every removal of a replica's files, in order.
+    pub(crate) removals: Vec<Removal>,
     /// Whether a file was damaged, and no recovery has completed since.
     pub(crate) is_damaged: bool,
     /// Whether a journal has lost its last writes, and no recovery has completed since.
@@ -181,6 +184,7 @@ impl Node {
             fuse: None,
             told_of_loss,
             removed_unrecorded: BTreeMap::new(),
+            removals: Vec::new(),
             is_damaged: false,
             is_stale: false,
             lacks_commits: false,
