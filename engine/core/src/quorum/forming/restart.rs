@@ -195,7 +195,8 @@ impl RestartCheck {
         for witness in peers.filter(|it| others.contains(&it.latest.voter.id.node)) {
             floor.epoch = floor.epoch.max(witness.lowest.epoch);
             let is_unelected = unelected == Some(witness.latest.voter.id.node);
-            if !is_overdue || (witness.address.is_some() && !is_unelected) {
+            let is_awaited = !is_overdue || (witness.address.is_some() && !is_unelected);
+            if is_awaited && !self.is_replacement(witness, member) {
                 floor.last_entry = floor.last_entry.max(witness.lowest.last_entry);
             }
         }
@@ -239,10 +240,24 @@ impl RestartCheck {
     fn unelected(&self, now: Instant, own: &Member, of: &BTreeSet<BrokerId>) -> Option<BrokerId> {
         let since = self.blocks_since?.max(self.progressed);
         let up = self.peers(own).filter(|(it, _)| it.address.is_some());
+        let up = up.filter(|(it, _)| !self.is_replacement(it, own));
         let logs = up.map(|(it, _)| (it.lowest.last_entry, it.latest.voter.id.node));
         let (last, node) = logs.filter(|(_, node)| of.contains(node)).max()?;
         let is_late = now.ms_since(since) >= self.wait_ms.saturating_add(ELECTION_MS);
         (is_late && last > own.last_entry).then_some(node)
+    }
+
+    /// Whether a witness has yet to take the place of the voter with its node id. No commit has
+    /// counted on its log, and it cannot be elected, so a wait for it would save no entry.
+    ///
+    /// It is not enough that no log has the witness as a voter. One that is being removed may have
+    /// the only copy of a committed entry, and can still be elected.
+    fn is_replacement(&self, witness: &Witness, own: &Member) -> bool {
+        let id = witness.latest.voter.id;
+        let mut its_voters = witness.latest.member().into_iter().flat_map(|it| &it.voters);
+        let logs = self.peers(own).map(|(_, member)| member).chain([own]);
+        its_voters.any(|voter| voter.id.node == id.node)
+            && logs.flat_map(|it| &it.voters).all(|voter| voter.id != id)
     }
 
     fn of_node(&self, node: BrokerId) -> impl Iterator<Item = &Witness> {
