@@ -16,9 +16,12 @@ use crate::io::request::{
     Delete, DeletedRange, Deletion, Fetch, FetchPart, Reader, Reply, Request,
 };
 use crate::io::verify::Verify;
+use crate::log::Isolation;
 use crate::metadata::Record;
 use crate::metadata::record::{BrokerId, ConfigResource};
 use crate::placement::offline_id;
+use crate::position::Position;
+use crate::producer::Producers;
 use crate::record::batch::stamp;
 use crate::record::{BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd, split};
 use crate::rewrite::{Input, Need, Output, Patch, Recipe, Rejection, Rewrite, Rewritten};
@@ -26,18 +29,21 @@ use crate::rewrite::{Input, Need, Output, Patch, Recipe, Rejection, Rewrite, Rew
 const ALL: &[i64] = &[0, 1, 2, 3, 4, 5, 6, 7];
 const PRODUCER: ProducerId = ProducerId(9);
 
-/// Offset 1 is aborted at offset 5, 8 is committed at 9, and 6 is larger than a block.
+/// Offset 1 is aborted at offset 5, 8 is committed at 9, and 6 is larger than a block. A third
+/// transaction has the offsets 13 and 15, and is committed at 17.
 fn batch_at(offset: i64) -> Bytes {
     let (epoch, timestamp) = (ProducerEpoch(3), Timestamp(offset));
     let mut builder = BatchBuilder::new(Codec::None);
-    if offset == 1 || offset == 8 {
+    if [1, 8, 13, 15].contains(&offset) {
         builder = builder.producer(PRODUCER, epoch, Sequence(0)).transactional();
     }
     builder.append(NewRecord { timestamp, value: Some(b"value"), ..NewRecord::default() });
     let abort = Marker { end: TransactionEnd::Aborted, coordinator_epoch: 0 };
     let mut bytes = Vec::from(match offset {
         5 => abort.batch(PRODUCER, epoch, timestamp).1,
-        9 => Marker { end: TransactionEnd::Committed, ..abort }.batch(PRODUCER, epoch, timestamp).1,
+        9 | 17 => {
+            Marker { end: TransactionEnd::Committed, ..abort }.batch(PRODUCER, epoch, timestamp).1
+        }
         6 => batch(5_000),
         _ => builder.build().expect("a batch"),
     });
@@ -127,6 +133,21 @@ impl Pair {
         let parts = vec![Deletion { partition: self.own[0], range: DeletedRange::Damaged }];
         let deadline = self.world.now.instant.plus_ms(100_000);
         self.world.ask(Request::Delete(Delete { parts, deadline }));
+    }
+
+    /// The bytes that a `read_committed` consumer gets from offset 0 on.
+    fn committed_bytes(&mut self) -> u64 {
+        let Request::Fetch(fetch) = self.world.fetch(self.own[0].index.0, 0, 100) else { panic!() };
+        let (max_bytes, isolation) = (1 << 20, Isolation::ReadCommitted);
+        let parts = [FetchPart { max_bytes, ..fetch.parts[0] }].into();
+        let reader = Reader::AnyReplica { rack: None };
+        let fetch = Fetch { parts, reader, isolation, max_bytes, min_bytes: 1, ..fetch };
+        self.world.ask(Request::Fetch(fetch));
+        (0..20).for_each(|_| self.follow_and_repair());
+        match self.world.replies.pop() {
+            Some((_, Reply::Fetch(parts))) => parts[0].as_ref().expect("it is readable").len(),
+            other => panic!("{other:?}"),
+        }
     }
 
     /// The offsets of the first segment's original batches.
@@ -402,4 +423,62 @@ fn a_skip_writes_lost_commit_markers_again_and_commits_no_aborted_record() {
         });
         assert_eq!(Vec::from_iter(markers), [(5, Aborted), (9, Committed)], "{damage:?}");
     }
+}
+
+/// The markers of these batches, and the first offset of the transaction that they leave open.
+fn transactions_of(batches: &[Bytes]) -> (Vec<i64>, Option<Offset>) {
+    let (mut producers, mut markers) = (Producers::new(9), Vec::new());
+    for batch in batches {
+        let (header, marker) = (header(batch), Marker::of(&header(batch), batch));
+        markers.extend(marker.map(|_| header.base_offset.0));
+        producers.append(&header, marker, Position::default());
+    }
+    (markers, producers.oldest_open().map(|(first, _)| first))
+}
+
+/// Checks that `read_committed` reads end before offset 13, also by the producers' snapshot.
+fn assert_stable_below_13(pair: &mut Pair, case: &str) {
+    let stable = pair.first_segment().into_iter().filter(|one| header(one).base_offset.0 < 13);
+    assert_eq!(pair.committed_bytes(), stable.map(|one| one.len() as u64).sum::<u64>(), "{case}");
+    let (log, mut recovered) = (pair.ours(0), Producers::new(9));
+    assert_eq!(log.last_stable().offset, Offset(13), "{case}");
+    recovered.apply(&log.producers().clone().take_all(Offset(17))).expect("a snapshot");
+    assert_eq!(recovered.first_unstable(Offset(17)), Some(log.last_stable()), "{case}");
+}
+
+#[test]
+fn a_skip_keeps_an_open_transaction_open_on_every_replica() {
+    let all = Vec::from_iter(0..17);
+    for lost in [3..4, 12..13, 13..14, 14..15, 15..17, 13..16, 9..15, 2..17] {
+        let (case, damage) = (format!("{lost:?}"), zeroed(&all[lost]));
+        let mut pair = Pair::damaged(&all, damage, "delete");
+        pair.theirs(0).damaged = all.clone();
+        pair.skip();
+        pair.repair(true);
+        assert!(matches!(pair.repairs()[..], [RepairNotice::Skipped(..)]), "{case}");
+        let (markers, open) = transactions_of(&pair.first_segment());
+        assert!(markers.starts_with(&[5]) && markers.iter().all(|at| *at < 13), "{case}");
+        assert_eq!(open, Some(Offset(13)), "{case}");
+        assert_stable_below_13(&mut pair, &case);
+        let mut later = Pair::damaged(&all, damage, "delete");
+        later.theirs(0).batches = pair.first_segment();
+        later.repair(true);
+        assert_eq!(later.first_segment(), pair.first_segment(), "{case}");
+        assert_stable_below_13(&mut later, &case);
+    }
+}
+
+#[test]
+fn a_skip_does_not_wait_for_a_marker_above_the_high_watermark() {
+    let all = Vec::from_iter(0..17);
+    let mut pair = Pair::damaged(&all, (3, 0), "delete");
+    let leader = pair.theirs(0);
+    (leader.damaged, leader.high_watermark) = (vec![3], Some(Offset(17)));
+    leader.push(&batch_at(17));
+    (0..100).for_each(|_| pair.follow_and_repair());
+    assert_eq!(pair.end(0), 18);
+    pair.skip();
+    pair.repair(true);
+    assert!(matches!(pair.repairs()[..], [.., RepairNotice::Skipped(..)]));
+    assert_stable_below_13(&mut pair, "a committed transaction");
 }
