@@ -338,6 +338,62 @@ fn only_a_recovered_quorum_without_an_entry_restarts_without_the_listed_controll
     }
 }
 
+/// Node 3 with a new directory, a later epoch and a longer log, which has these voters.
+fn replacement(voters: &[Voter]) -> NodeStatus {
+    let longer = member(3, |it| {
+        (it.epoch, it.last_entry, it.voters) = (LeaderEpoch(6), (5, 12), voters.to_vec());
+    });
+    NodeStatus { voter: wiped(3).voter, ..longer }
+}
+
+/// The check of a node that has restarted with a wait of a second, and has got these responses.
+fn restarted(own: &NodeStatus, peers: &[NodeStatus]) -> RestartCheck {
+    let mut check = RestartCheck::new(own, Vec::new(), false, Instant(0), 1_000);
+    for peer in peers {
+        check.responded(Instant(0), &address(peer.voter.id.node.0), Some(peer));
+    }
+    check
+}
+
+#[test]
+fn a_restarted_voter_awaits_the_log_of_a_replaced_disk_only_if_that_may_have_voted() {
+    let former: &[Voter] = &[voter(1), voter(2), voter(3)];
+    let joint: &[Voter] = &[voter(1), voter(2), voter(3), wiped(3).voter];
+    let swapped: &[Voter] = &[voter(1), voter(2), wiped(3).voter];
+    let without: &[Voter] = &[voter(1), voter(2)];
+    // The voters in the logs of the nodes 1 to 3, and the index of node 2's floor.
+    let rows = [
+        ("is catching up", [former, former, former], 10),
+        ("alone has the joint change", [former, former, joint], 12),
+        ("has taken the place", [joint, former, swapped], 12),
+        ("is a voter for the restarted node", [former, swapped, former], 12),
+        ("is a voter for the third node", [swapped, former, former], 12),
+        ("was added, and is being removed", [without, former, without], 12),
+        ("does not know its voters yet", [former, former, &[]], 12),
+    ];
+    for (name, [first, second, third], index) in rows {
+        let own = member(2, |it| it.voters = second.to_vec());
+        let peers = [member(1, |it| it.voters = first.to_vec()), replacement(third)];
+        let floor = Floor { epoch: LeaderEpoch(6), last_entry: (5, index) };
+        let checked = restarted(&own, &peers).step(Instant(0), &own);
+        assert_eq!(checked, Checked::Passed(floor), "node 3 {name}");
+    }
+}
+
+#[test]
+fn a_replaced_disk_does_not_hide_the_voter_with_the_longest_log() {
+    let voters = Vec::from_iter((1..=5).map(voter));
+    let at =
+        |node, index| member(node, |it| (it.voters, it.last_entry) = (voters.clone(), (5, index)));
+    let own = at(2, 10);
+    let mut check = restarted(&own, &[at(1, 11), replacement(&voters), at(4, 10), at(5, 10)]);
+    let floor = |index| Floor { epoch: LeaderEpoch(6), last_entry: (5, index) };
+    assert_eq!(check.step(Instant(0), &own), Checked::Passed(floor(11)));
+    assert_eq!(check.step(Instant(0).plus_ms(10_999), &own), Checked::Passed(floor(11)));
+    let timed_out = Checked::TimedOut(floor(10), vec![BrokerId(1)]);
+    assert_eq!(check.step(Instant(0).plus_ms(11_000), &own), timed_out);
+}
+
 #[test]
 fn a_sole_voter_is_refuted_only_by_a_history_that_it_has_forgotten() {
     let (id, recovered) = (voter(1).id, QuorumId([8; 16]));
