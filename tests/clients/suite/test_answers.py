@@ -199,7 +199,7 @@ def test_lists_in_configs(asker, topic):
         resource = {"ResourceType": TOPIC, "ResourceName": topic,
                     "Configs": [{"Name": "cleanup.policy", "Value": value}]}
         found = asker.ask(ALTER_CONFIGS, 2, ValidateOnly=True, Resources=[resource])
-        expect(found["Resources"][0]["ErrorCode"], code, f"all configs anew, {value!r}")
+        expect(found["Resources"][0]["ErrorCode"], code, f"all configs replaced, {value!r}")
 
 
 def alter(asker, topic, operation, value):

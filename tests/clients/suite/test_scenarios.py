@@ -267,7 +267,7 @@ def test_codec(client, topic, variant):
 @pytest.mark.partitions(0)
 @pytest.mark.parametrize("variant", ["uncompressed", "gzip", "snappy", "lz4", "zstd"])
 def test_codec_of_the_topic(client, topic, variant):
-    """The broker compresses anew what comes otherwise."""
+    """The broker recompresses a batch that comes with another codec."""
     client.create(topic, 1, compression_type=variant)
     sent = assorted(100)
     write(client, topic, sent, codec="gzip" if variant == "uncompressed" else "none")

@@ -6,6 +6,7 @@ use super::batch::{BatchHeader, HEADER_LEN, crc};
 use super::compress::{Codec, Compression, MAX_DECOMPRESSED, compress};
 use super::parse::{self, ParseError, Source};
 use super::records::{Record, Records};
+use super::sequence::Sequence;
 use super::varint;
 use super::walk::RecordsError;
 use crate::id::Timestamp;
@@ -117,6 +118,16 @@ fn put_moved(mut record: &[u8], by: i64, out: &mut Vec<u8>) -> Result<(), ParseE
 #[must_use]
 pub fn is_placeholder(header: &BatchHeader) -> bool {
     header.count() == 0 && header.producer().is_none() && header.max_timestamp == Timestamp::NONE
+}
+
+/// Whether a skip has written this batch: a placeholder, or the beginning or the marker of a
+/// transaction in place of a lost one.
+#[must_use]
+pub fn is_substitute(header: &BatchHeader) -> bool {
+    let is_beginning =
+        header.is_transactional() && header.count() == 0 && header.base_sequence == Sequence::NONE;
+    is_placeholder(header)
+        || (header.max_timestamp == Timestamp::NONE && (header.is_control() || is_beginning))
 }
 
 #[cfg(test)]

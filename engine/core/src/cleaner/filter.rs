@@ -12,7 +12,7 @@ use crate::file::PADDING;
 use crate::id::{Offset, ProducerId, Timestamp};
 use crate::log::Points;
 use crate::record::BatchHeader;
-use crate::record::retain::{Retained, is_placeholder, put_empty, retain};
+use crate::record::retain::{Retained, is_substitute, put_empty, retain};
 
 /// The last record of each producer.
 pub type LastOffsets = BTreeMap<ProducerId, Offset>;
@@ -215,7 +215,7 @@ impl Rules {
             out,
         );
         let how = how.map_err(|why| Uncleanable::Unreadable(header.base_offset, why))?;
-        if how != Retained::None || !(self.is_last(header) || is_placeholder(header)) {
+        if how != Retained::None || !(self.is_last(header) || is_substitute(header)) {
             return Ok(how);
         }
         put_empty(header, out);
@@ -272,7 +272,26 @@ impl Rules {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::{BatchBuilder, Codec, NewRecord};
+    use crate::id::{ProducerEpoch, ProducerId};
+    use crate::record::{BatchBuilder, Codec, NewRecord, Sequence};
+
+    #[test]
+    fn only_an_empty_batch_from_a_skip_outlasts_its_producers_next_one() {
+        let builder = BatchBuilder::new(Codec::None);
+        let mut builder =
+            builder.producer(ProducerId(9), ProducerEpoch(0), Sequence(0)).transactional();
+        builder.append(NewRecord::default());
+        let whole = BatchHeader::parse(&builder.build().expect("a batch")).expect("a header");
+        let max_timestamp = Timestamp::NONE;
+        let beginning = BatchHeader { base_sequence: Sequence::NONE, max_timestamp, ..whole };
+        for (header, how) in [(whole, Retained::None), (beginning, Retained::All)] {
+            let (mut batch, mut out, mut left) = (Vec::new(), Vec::new(), Left::default());
+            put_empty(&header, &mut batch);
+            let (header, map) =
+                (BatchHeader::parse(&batch).expect("a header"), OffsetMap::default());
+            assert_eq!(Rules::default().keep(&map, &mut left, &header, &batch, &mut out), Ok(how));
+        }
+    }
 
     #[test]
     fn a_trim_keeps_the_offsets_of_a_batch_that_spans_the_log_start() {

@@ -17,8 +17,8 @@ use crate::io::request::FetchPart;
 use crate::log::{BatchCheck, FileLease, Isolation, Piece};
 use crate::partition::Partitions;
 use crate::record::compress::MAX_DECOMPRESSED;
+use crate::record::retain::is_substitute;
 use crate::record::{BatchHeader, Marker, Records, batch};
-use crate::rewrite::is_substitute;
 use crate::storage::LogSlot;
 
 /// Bytes that are read at a time, and taken in by one step: some thousands of records. (Kafka's

@@ -15,9 +15,9 @@ use crate::lanes::inquiry::{Inquiry, Verdict};
 use crate::log::{Offsets, Outline};
 use crate::metadata::record::BrokerId;
 use crate::partition::Partitions;
+use crate::record::retain::is_substitute;
 use crate::remote::store::StoreResult;
 use crate::replica::Role;
-use crate::rewrite::is_substitute;
 
 /// Milliseconds between two checks whether a follower has joined the ISR, which no event announces.
 const CHECK_MS: u64 = 250;

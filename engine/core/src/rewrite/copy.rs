@@ -12,8 +12,9 @@ use bytes::Bytes;
 use crate::id::{Offset, ProducerId};
 use crate::log::{CopiedHistory, Source};
 use crate::producer::AbortedTransaction;
+use crate::record::retain::is_substitute;
 use crate::record::{BatchHeader, Marker, TransactionEnd};
-use crate::rewrite::output::{Output, is_substitute, valid_batches};
+use crate::rewrite::output::{Output, valid_batches};
 use crate::rewrite::{Need, Rejection};
 
 /// The progress of a copy.

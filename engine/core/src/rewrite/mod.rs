@@ -18,7 +18,6 @@ use crate::file::SegmentId;
 use crate::id::Offset;
 pub use copy::LogCopy;
 pub use output::Output;
-pub(crate) use output::is_substitute;
 pub use patch::Patch;
 
 /// Bytes that are read or fetched at a time, unless a batch is larger.

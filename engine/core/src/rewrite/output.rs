@@ -7,7 +7,7 @@ use crate::file::{PADDING, SegmentId};
 use crate::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 use crate::log::{CleanedSegment, Pages, Points, whole_index};
 use crate::record::batch::{Attributes, crc_matches};
-use crate::record::retain::{is_placeholder, put_empty};
+use crate::record::retain::put_empty;
 use crate::record::{BatchHeader, Sequence, split};
 
 /// The state of a new file.
@@ -104,15 +104,6 @@ fn empty(offset: Offset, leader_epoch: LeaderEpoch) -> BatchHeader {
         base_sequence: Sequence::NONE,
         record_count: 0,
     }
-}
-
-/// Whether a skip has written this batch: a placeholder, or the beginning or the marker of a
-/// transaction in place of a lost one.
-pub(crate) fn is_substitute(header: &BatchHeader) -> bool {
-    let is_beginning =
-        header.is_transactional() && header.count() == 0 && header.base_sequence == Sequence::NONE;
-    is_placeholder(header)
-        || (header.max_timestamp == Timestamp::NONE && (header.is_control() || is_beginning))
 }
 
 /// The batches up to the first one that is incomplete or fails its CRC.

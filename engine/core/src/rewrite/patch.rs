@@ -18,8 +18,9 @@ use crate::log::{Cause, Damage, Epochs, Expected, Log, OffsetCheck, Source};
 use crate::position::{Point, Position};
 use crate::record::BatchHeader;
 use crate::record::batch::{HEADER_LEN, total_len};
+use crate::record::retain::is_substitute;
 use crate::rewrite::markers::Markers;
-use crate::rewrite::output::{Output, is_substitute, valid_batches};
+use crate::rewrite::output::{Output, valid_batches};
 use crate::rewrite::{Input, Need, PIECE_BYTES, Rejection};
 
 /// The CRC in a batch header, and the fields that it covers.
