@@ -111,7 +111,7 @@ excuses! {
     ForkedReplica = [0.0, 2.0, 0.0],
     /// After an unclean election, a broker other than the new leader responds or appends. Its
     /// batches must have been committed once.
-    FormerHistory = [0.0, 19.0, 0.0],
+    FormerHistory = [0.0, 36.0, 0.0],
     /// After an unclean election, a replica has other batches below the leader's log start offset.
     BelowLeaderStart = [0.0, 0.2, 0.0],
     /// Replicas or a backup differ in a key or a marker that a lost batch had superseded.

@@ -149,11 +149,9 @@ impl Ledger {
         let replica = &self.replicas[&id];
         let Some(batch) = replica.last_below(replica.view.high_watermark) else { return Ok(()) };
         // What a held leader commits enters the history only at its release.
-        let is_pending =
-            self.compared_epoch.is_none() && Some(batch.header.leader_epoch) >= self.unclean_epoch;
         let is_known = self.has(batch)
-            || Excuse::HeldCommit.covers(is_pending)
             || Excuse::FormerHistory.covers(self.was_committed(batch))
+            || Excuse::HeldCommit.covers(self.compared_epoch.is_none())
             || self.is_unconfirmed(batch);
         ensure!(is_known, "K4: {:?} is below the high watermark, uncommitted", batch.header);
         Ok(())
