@@ -104,6 +104,8 @@ pub(crate) struct Mirror {
     is_scanning: bool,
     /// The purged offset at the first read of a scan.
     purged: Option<Offset>,
+    /// Why the last scan that differed from the source did so.
+    mismatch: Option<String>,
 }
 
 impl fmt::Debug for Mirror {
@@ -137,6 +139,7 @@ impl Mirror {
             losses: 0,
             is_scanning: false,
             purged: None,
+            mismatch: None,
         }
     }
 
@@ -329,7 +332,14 @@ impl Mirror {
             return Ok(None);
         }
         self.is_scanning = false;
-        self.ledger.check_scan(Offset(read.start), &self.source)?;
+        if let Err(why) = self.ledger.check_scan(Offset(read.start), &self.source) {
+            // Compaction can also overtake a scan below the purged offset, which a lost manifest
+            // leaves too high. Then the next scan does not repeat the mismatch.
+            let is_new = self.mismatch.replace(why.clone()).as_ref() != Some(&why);
+            let may_be_overtaken = self.ledger.purges_at_once && read.purged > Offset::ZERO;
+            require(Excuse::PurgedAtOnce.covers(is_new && may_be_overtaken), || why)?;
+            return Ok(None);
+        }
         let has_aborts = !self.ledger.aborts.is_empty();
         Ok(Some(if has_aborts { MirrorPath::VerifiedAborts } else { MirrorPath::Verified }))
     }
