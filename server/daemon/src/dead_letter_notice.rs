@@ -29,7 +29,7 @@ pub(crate) fn words(notice: &DeadLetterNotice) -> (Severity, Refusal) {
         DeadLetterFault::NotCopied => line(
             Severity::Warn,
             "lack the keys and values of records that are too large, deleted or unreadable",
-            "redrive them before retention deletes their records; for large records raise the \
+            "redrive them before retention deletes their records; for large records unset the \
              topic's max.message.bytes; a topic that validates schemas gets no copies",
         ),
         DeadLetterFault::Missing

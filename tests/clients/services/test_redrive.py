@@ -262,6 +262,21 @@ def test_batches_fit_their_topic(site):
         assert values(node, name, len(jobs)) == jobs, f"{name} has other records"
 
 
+def test_the_largest_jobs_outlive_their_topics_records(site):
+    """Each broker leads a partition, so two send their letters to the third."""
+    node, name = site.cluster[0], "redrive-largest"
+    queue(node, name, *dead_letters(node, name, COPIES), partitions=3)
+    jobs = {"none": "x" * 1_048_500, "lz4": "y" * 3_000_000}
+    for codec, job in jobs.items():
+        settings = {"compression.type": codec, "message.max.bytes": 4 << 20}
+        write(node, name, [{"value": job, "partition": one} for one in range(3)], **settings)
+    reject(node, name, 6)
+    eventually(lambda: depth(node, name), 0, "the depth")
+    node.cli("topic", "delete-records", name, "--before", "end")
+    redrive(node, name, sent=6)
+    assert sorted(values(node, name, 0)) == sorted([*jobs.values()] * 3), "the jobs differ"
+
+
 def test_a_topic_that_was_created_again_gets_no_old_letter(site):
     node = single(site)
     # Only a letter without a topic id depends on the new records' timestamps.

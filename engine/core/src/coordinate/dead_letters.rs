@@ -59,6 +59,8 @@ struct Write {
     next: Offset,
     /// The records of that batch.
     records: u64,
+    /// Whether that batch is a large letter.
+    is_large: bool,
     step: Step,
 }
 
@@ -129,7 +131,8 @@ impl DeadLetterWriter {
                 let index = PartitionIndex(letters.key.partition.index.0 % topic.partitions.max(1));
                 let (letters, target) = (letters.into(), TopicPartition { topic: topic.id, index });
                 let (next, step) = (Offset::ZERO, Step::Sending);
-                let write = Write { letters, target, unwritten: next, next, records: 0, step };
+                let (unwritten, records, is_large) = (next, 0, false);
+                let write = Write { letters, target, unwritten, next, records, is_large, step };
                 self.build_next(call, write, cx);
             }
             Err(fault) => {
@@ -141,7 +144,7 @@ impl DeadLetterWriter {
 
     /// Has the next batch made, or answers if no record is left.
     fn build_next(&mut self, call: CallId, mut write: Write, cx: &mut Context<'_>) {
-        if write.letters.offsets(write.next).next().is_none() {
+        if write.letters.offsets(write.unwritten).next().is_none() {
             return answer(call, Ok(()), cx);
         }
         let placement = cx.placement.clone();
@@ -153,7 +156,9 @@ impl DeadLetterWriter {
         let job = BuildLetters {
             letters: write.letters.clone(),
             source: source.name.clone(),
-            from: write.next,
+            from: write.unwritten,
+            // Not if the leader has just refused that letter.
+            tries_large: write.unwritten == write.next,
             rules: self.settings.topic_defaults.rules(
                 placement.image(),
                 self.settings.broker,
@@ -175,8 +180,8 @@ impl DeadLetterWriter {
     /// Sends a batch to the leader of its partition.
     pub(crate) fn on_built(&mut self, id: EffectId, built: LetterBatch, cx: &mut Context<'_>) {
         let (call, mut write) = self.take(Step::Building(id));
-        let LetterBatch { batch, next, lacks_copies } = built;
-        write.next = next;
+        let LetterBatch { batch, next, lacks_copies, is_large } = built;
+        (write.next, write.is_large) = (next, is_large);
         write.records = batch.as_ref().map_or(0, |(facts, _)| facts.record_count().into());
         if lacks_copies {
             self.report(&write.letters, DeadLetterFault::NotCopied, cx);
@@ -261,6 +266,10 @@ impl DeadLetterWriter {
         result: Result<(), DeadLetterFault>,
         cx: &mut Context<'_>,
     ) {
+        // The leader lacks the memory for the copy, or makes no exception for letters.
+        if write.is_large && result == Err(DeadLetterFault::Refused) {
+            return self.build_next(call, write, cx);
+        }
         if let Err(fault) = result {
             self.report(&write.letters, fault, cx);
             return answer(call, Err(write.unwritten), cx);

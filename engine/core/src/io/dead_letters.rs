@@ -11,7 +11,7 @@ use crate::id::{Offset, Timestamp, TopicPartition};
 use crate::io::share::{DeadLetters, DeadRange};
 use crate::record::batch::HEADER_LEN;
 use crate::record::{
-    BatchBuilder, BatchHeader, NewRecord, Record, Records, Validated, split, validate,
+    BatchBuilder, BatchHeader, Codec, NewRecord, Record, Records, Validated, split, validate,
 };
 use crate::share::settings::LetterRules;
 
@@ -157,6 +157,8 @@ pub struct BuildLetters {
     /// The first offset that earlier batches lack.
     pub(crate) from: Offset,
     pub(crate) rules: LetterRules,
+    /// Whether the first letter may be large: see [`LetterRules::for_large`].
+    pub(crate) tries_large: bool,
     pub(crate) now: Timestamp,
 }
 
@@ -169,12 +171,26 @@ pub struct LetterBatch {
     pub(crate) next: Offset,
     /// Whether a record that was to be copied has only its headers.
     pub(crate) lacks_copies: bool,
+    /// Whether it is a large letter, which a leader may refuse for its copy.
+    pub(crate) is_large: bool,
+}
+
+/// What is known of an offset in a source batch.
+#[derive(Clone, Copy)]
+struct Original<'a> {
+    /// The record, if it exists and may be copied.
+    record: Option<Record<'a>>,
+    header: &'a BatchHeader,
+    is_uncommitted: bool,
 }
 
 /// A batch that is being made.
 struct Draft<'a> {
     job: &'a BuildLetters,
     builder: BatchBuilder,
+    tries_large: bool,
+    /// The rules of a large letter, which has a batch of its own.
+    large: Option<LetterRules>,
     next: Offset,
     lacks_copies: bool,
 }
@@ -182,24 +198,37 @@ struct Draft<'a> {
 impl BuildLetters {
     /// Takes records while they fit and the topic takes them. Holds one decompressed batch at most.
     pub(crate) fn run(&self) -> LetterBatch {
-        let builder = BatchBuilder::new(self.rules.codec);
-        let mut draft = Draft { job: self, builder, next: self.from, lacks_copies: false };
+        match self.build(self.tries_large) {
+            LetterBatch { batch: None, is_large: true, .. } => self.build(false),
+            built => built,
+        }
+    }
+
+    fn build(&self, tries_large: bool) -> LetterBatch {
+        let (builder, next) = (new_builder(&self.rules), self.from);
+        let mut draft =
+            Draft { job: self, builder, tries_large, large: None, next, lacks_copies: false };
         let mut offsets = self.letters.offsets(self.from).peekable();
         let source = Bytes::from(self.letters.batches.concat());
         let has_room = split(&source)
             .map_while(Result::ok)
             .all(|(header, batch)| draft.copy(&header, &batch, &mut offsets));
         if has_room {
-            offsets.all(|(offset, range)| draft.add(offset, range, None, false));
+            offsets.all(|(offset, range)| draft.add(offset, range, None));
         }
-        let Draft { builder, next, lacks_copies, .. } = draft;
+        let Draft { builder, large, next, lacks_copies, .. } = draft;
+        let (is_large, rules) = (large.is_some(), large.as_ref().unwrap_or(&self.rules));
         if builder.count() == 0 {
-            return LetterBatch { batch: None, next, lacks_copies };
+            return LetterBatch { batch: None, next, lacks_copies, is_large };
         }
         let batch = builder.build().expect("a batch of dead letters is far below 2 GiB");
-        let batch = validate(&batch, &self.rules.batch, self.now).ok().map(|facts| (facts, batch));
-        LetterBatch { batch, next, lacks_copies }
+        let batch = validate(&batch, &rules.batch, self.now).ok().map(|facts| (facts, batch));
+        LetterBatch { batch, next, lacks_copies, is_large }
     }
+}
+
+fn new_builder(rules: &LetterRules) -> BatchBuilder {
+    BatchBuilder::new(rules.codec.unwrap_or(Codec::None))
 }
 
 impl Draft<'_> {
@@ -220,7 +249,8 @@ impl Draft<'_> {
         while let Some((offset, range)) = offsets.next_if(is_covered) {
             while records.next_if(|record| record.offset < offset).is_some() {}
             let record = records.next_if(|record| record.offset == offset);
-            if !self.add(offset, range, record, is_uncommitted) {
+            let record = record.filter(|_| !self.job.rules.validates_schemas);
+            if !self.add(offset, range, Some(Original { record, header, is_uncommitted })) {
                 return false;
             }
         }
@@ -228,13 +258,7 @@ impl Draft<'_> {
     }
 
     /// Adds one dead letter, unless the batch is full or the topic would refuse the letter.
-    fn add(
-        &mut self,
-        offset: Offset,
-        range: DeadRange,
-        record: Option<Record<'_>>,
-        is_uncommitted: bool,
-    ) -> bool {
+    fn add(&mut self, offset: Offset, range: DeadRange, original: Option<Original<'_>>) -> bool {
         let BuildLetters { letters, source, rules, now, .. } = self.job;
         let max_bytes = rules.max_uncompressed_bytes();
         // Readers of Kafka's dead letters may compare these texts.
@@ -256,17 +280,19 @@ impl Draft<'_> {
             (TOPIC_ID_HEADER, id.as_str()),
             (LEADER_EPOCH_HEADER, epoch.as_str()),
         ];
+        let is_uncommitted = original.is_some_and(|it| it.is_uncommitted);
         headers.extend(is_uncommitted.then_some((UNCOMMITTED_HEADER, "true")));
         let text_bytes: usize = headers.iter().map(|(name, text)| name.len() + text.len()).sum();
-        let bytes = |record: Option<Record<'_>>| {
-            RECORD_OVERHEAD + text_bytes + record.map_or(0, copy_bytes)
-        };
-        let record = record.filter(|record| {
-            !rules.validates_schemas && HEADER_LEN + bytes(Some(*record)) <= max_bytes
-        });
-        let total = self.builder.uncompressed_len() + bytes(record);
-        if self.builder.count() > 0 && total > BATCH_BYTES.min(max_bytes) {
+        let record = original.and_then(|it| it.record);
+        let bytes = RECORD_OVERHEAD + text_bytes + record.map_or(0, copy_bytes);
+        let is_large = record.is_some() && HEADER_LEN + bytes > max_bytes;
+        let is_full = self.builder.uncompressed_len() + bytes > BATCH_BYTES.min(max_bytes);
+        if self.builder.count() > 0 && (is_full || is_large || self.large.is_some()) {
             return false;
+        }
+        let record = record.filter(|_| !is_large || self.tries_large);
+        if let Some(Original { header, .. }) = original.filter(|_| is_large && self.tries_large) {
+            self.builder = new_builder(self.large.insert(rules.for_large(header)));
         }
         let copied = Vec::from_iter(record.into_iter().flat_map(copied_headers));
         let own = headers.iter().map(|(name, it)| (*name, Some(it.as_bytes())));
@@ -279,5 +305,69 @@ impl Draft<'_> {
         self.lacks_copies |= letters.config.copies_record && record.is_none();
         self.next = offset.plus(1);
         true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::id::LeaderEpoch;
+    use crate::record::Rules;
+    use crate::share::ShareKey;
+    use crate::share::settings::DeadLetterConfig;
+
+    const LIMIT: usize = 2_000;
+    const ANY: usize = usize::MAX;
+
+    /// The letters of a small record, one of `len` bytes, and another small one.
+    fn letters(len: usize, codec: Codec) -> Arc<DeadLetters> {
+        let batches = (0..).zip([1, len, 1]).map(|(offset, len)| {
+            let mut builder = BatchBuilder::new(codec).base_offset(Offset(offset));
+            builder.append(NewRecord { value: Some(&vec![7; len]), ..NewRecord::default() });
+            builder.build().expect("it is small")
+        });
+        let (topic, prefix, first, last) = ("dlq.t".into(), "dlq.".into(), Offset(0), Offset(2));
+        Arc::new(DeadLetters {
+            key: ShareKey { group: "g".into(), partition: TopicPartition::default() },
+            leader_epoch: LeaderEpoch(0),
+            config: DeadLetterConfig { topic, copies_record: true, prefix, creates_topic: false },
+            ranges: vec![DeadRange { first, last, delivery_count: 1, is_rejected: true }],
+            batches: batches.collect(),
+            stable: first..last.plus(1),
+            aborted: Vec::new(),
+        })
+    }
+
+    #[test]
+    fn a_record_that_its_topic_has_taken_is_copied_unless_a_config_or_a_leader_forbids_it() {
+        // The record's size and codec; the dead-letter topic's own limit and codec; and whether a
+        // leader takes large letters.
+        for case @ (len, sent, ceiling, codec, tries_large, is_copied) in [
+            (1_000, Codec::None, LIMIT, None, false, true),
+            (1_900, Codec::None, ANY, None, true, true),
+            (9_000, Codec::None, ANY, None, true, true),
+            (90_000, Codec::Lz4, ANY, None, true, true),
+            (90_000, Codec::Lz4, LIMIT, None, true, true),
+            (90_000, Codec::Lz4, ANY, Some(Codec::None), true, false),
+            (1_900, Codec::None, LIMIT, None, true, false),
+            (1_900, Codec::None, ANY, None, false, false),
+        ] {
+            let batch = Rules { max_batch_bytes: LIMIT, ..Rules::default() };
+            let rules = LetterRules { batch, codec, ceiling, validates_schemas: false };
+            let (letters, source) = (letters(len, sent), "t".into());
+            let (from, now) = (Offset(0), Timestamp(0));
+            let mut job = BuildLetters { letters, source, from, rules, tries_large, now };
+            let (mut found, mut is_reported) = (Vec::new(), false);
+            while job.from <= Offset(2) {
+                let built = job.run();
+                let (facts, batch) = built.batch.expect("the topic takes a letter");
+                assert!(batch.len() <= if built.is_large { ceiling } else { LIMIT }, "{case:?}");
+                let records = Records::open(&facts.header, &batch, 1 << 20).expect("it is valid");
+                found.extend(records.iter().flatten().map(|it| it.value.map(<[u8]>::len)));
+                (job.from, is_reported) = (built.next, is_reported || built.lacks_copies);
+            }
+            assert_eq!(found, [Some(1), is_copied.then_some(len), Some(1)], "{case:?}");
+            assert_eq!(is_reported, !is_copied, "{case:?}");
+        }
     }
 }

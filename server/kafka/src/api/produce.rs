@@ -35,7 +35,7 @@ use crate::produce::refusal::{REJECTION, RefusedBatch};
 use crate::produce::replicated_appends::ReplicatedAppends;
 use crate::produce::schemas::{self, Freshness};
 use crate::produce::transactional_appends::{self, may_write_transaction};
-use crate::produce::{mirrored, oversized};
+use crate::produce::{letters, mirrored, oversized};
 use crate::topics::{KnownTopic, ValidatedParts};
 use crate::translate::ApiError;
 use corelog_metrics::shard::Batch;
@@ -257,7 +257,7 @@ async fn prepare(
     let bytes = data.records.as_ref().filter(|bytes| !bytes.is_empty());
     let Some(bytes) = bytes else { return Err(RefusedBatch::from(&Invalid::NoBatch)) };
     let (mut rules, now) = (topic.rules(call.header.version), call.broker.shard.now().wall);
-    let of_topic = rules.max_batch_bytes;
+    let of_topic = letters::max_batch_bytes(call, topic);
     rules.max_batch_bytes = of_topic.min(call.broker.config.batch_limit.bytes as usize);
     let mut precondition = Precondition::None;
     if acks == Acks::All && is_conditional(call, (name, index), bytes) {

@@ -161,6 +161,8 @@ pub(crate) const LINK_PROBE: &str = "-link-probe";
 pub(crate) const VERIFIER: &str = "AddPartitionsManager";
 /// Ends the client id of requests to share coordinators.
 pub(crate) const PERSISTER: &str = "-share-persister";
+/// Ends the client id under which dead letters are written.
+pub(crate) const LETTER_WRITER: &str = "-dead-letters";
 
 /// The client id that a Java broker uses for the same purpose. Each lane is a fetcher.
 fn client_id(channel: Channel, broker: i32, shard: ShardId) -> String {
@@ -176,7 +178,7 @@ fn client_id(channel: Channel, broker: i32, shard: ShardId) -> String {
         Channel::Probe(_) => format!("broker-{broker}{LINK_PROBE}"),
         Channel::Markers(_) => format!("broker-{broker}{MARKER_SENDER}"),
         Channel::Lag(_) => format!("broker-{broker}-share-lag"),
-        Channel::DeadLetters(_) => format!("broker-{broker}-dead-letters"),
+        Channel::DeadLetters(_) => format!("broker-{broker}{LETTER_WRITER}"),
         Channel::Repair(_) => format!("broker-{broker}-repair"),
         Channel::ShareState(..) => format!("broker-{broker}{PERSISTER}"),
         Channel::Verification(_) => VERIFIER.to_owned(),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::metadata::group_config::dynamic_config;
 use crate::metadata::image::{Image, Topic};
 use crate::metadata::record::BrokerId;
-use crate::record::{Codec, Rules, TimestampRule};
+use crate::record::{BatchHeader, Codec, Rules, TimestampRule};
 
 /// The broker's defaults for topics, unless dynamic configs override them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,8 +26,10 @@ pub struct TopicDefaults {
 pub struct LetterRules {
     /// As for a producer's batch.
     pub batch: Rules,
-    /// The topic's `compression.type`.
-    pub codec: Codec,
+    /// The topic's `compression.type`, unless it leaves that to the producer.
+    pub codec: Option<Codec>,
+    /// The most bytes of a batch that the topic's own limit and its segments allow.
+    pub ceiling: usize,
     /// Whether the topic validates schema ids. The engine cannot, so no record is copied.
     pub validates_schemas: bool,
 }
@@ -38,9 +40,21 @@ impl LetterRules {
     pub fn max_uncompressed_bytes(&self) -> usize {
         let most = self.batch.max_batch_bytes;
         match self.codec {
-            Codec::None => most,
+            None | Some(Codec::None) => most,
             _ => most.saturating_sub(64 + most / 256),
         }
+    }
+
+    /// The rules for a letter whose copy, of a record in `source`, is too large for these. The
+    /// brokers' default limit has admitted the record, and must not refuse its letter. That has
+    /// more headers, and may compress less well.
+    #[must_use]
+    pub fn for_large(&self, source: &BatchHeader) -> LetterRules {
+        let mut rules = self.clone();
+        let room = self.batch.max_batch_bytes.saturating_add(2 * source.total_len());
+        rules.batch.max_batch_bytes = room.min(self.ceiling);
+        rules.codec = self.codec.or(source.codec().ok());
+        rules
     }
 }
 
@@ -55,10 +69,13 @@ impl TopicDefaults {
         };
         let bytes = |name: &str, synonym: &str| text(name, synonym, "").parse::<usize>().ok();
         let policy = text("cleanup.policy", "log.cleanup.policy", &self.cleanup_policy);
+        let segment = bytes("segment.bytes", "log.segment.bytes").unwrap_or(usize::MAX);
+        let own_limit = own("max.message.bytes").and_then(|text| text.parse().ok());
+        let ceiling = segment.min(own_limit.unwrap_or(usize::MAX));
         let mut batch = Rules {
             max_batch_bytes: bytes("max.message.bytes", "message.max.bytes")
                 .unwrap_or(self.max_bytes as usize)
-                .min(bytes("segment.bytes", "log.segment.bytes").unwrap_or(usize::MAX)),
+                .min(segment),
             compacted: policy.split(',').any(|word| word.trim() == "compact"),
             ..Rules::default()
         };
@@ -68,17 +85,18 @@ impl TopicDefaults {
             batch.timestamps = TimestampRule::LogAppend;
         }
         let codec = match &*text("compression.type", "compression.type", &self.compression) {
-            "gzip" => Codec::Gzip,
-            "snappy" => Codec::Snappy,
-            "lz4" => Codec::Lz4,
-            "zstd" => Codec::Zstd,
-            _ => Codec::None,
+            "uncompressed" => Some(Codec::None),
+            "gzip" => Some(Codec::Gzip),
+            "snappy" => Some(Codec::Snappy),
+            "lz4" => Some(Codec::Lz4),
+            "zstd" => Some(Codec::Zstd),
+            _ => None,
         };
         let validates_schemas =
             ["confluent.key.schema.validation", "confluent.value.schema.validation"]
                 .into_iter()
                 .any(|name| own(name).is_some_and(|switch| switch.eq_ignore_ascii_case("true")));
-        LetterRules { batch, codec, validates_schemas }
+        LetterRules { batch, codec, ceiling, validates_schemas }
     }
 }
 
@@ -111,7 +129,8 @@ mod tests {
         for codec in [Codec::None, Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
             for max_batch_bytes in [1_000, 200_000] {
                 let batch = Rules { max_batch_bytes, ..Rules::default() };
-                let rules = LetterRules { batch, codec, validates_schemas: false };
+                let rules =
+                    LetterRules { batch, codec: Some(codec), ceiling: 0, validates_schemas: false };
                 // The record's other fields take at most 11 bytes.
                 let len = rules.max_uncompressed_bytes() - HEADER_LEN - 11;
                 let bytes: Vec<u8> = (0..len).map(&mut noise).collect();
