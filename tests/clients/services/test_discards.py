@@ -10,7 +10,13 @@ from tests.clients.services.test_queues import (
     queue,
     work,
 )
-from tests.clients.services.test_redrive import DEAD_LETTER_TOPIC, GROUP_RESOURCE, QUICK, single
+from tests.clients.services.test_redrive import (
+    DEAD_LETTER_TOPIC,
+    GROUP_RESOURCE,
+    QUICK,
+    UNCOMMITTED,
+    single,
+)
 from tests.clients.services.test_validation import connect
 from tests.clients.suite.report import eventually, expect
 
@@ -80,6 +86,20 @@ def test_every_discarded_job_is_logged_and_counted(site):
         work(node, name, *flags)
         eventually(lambda cause=cause: discarded(node, cause), before + 20, f"the {cause} jobs")
         node.await_log("WARN", name, "has discarded", "to 20", words)
+
+
+def test_a_job_that_is_deleted_before_its_letter_has_a_copy_is_counted(site):
+    node = single(site)
+    name, before = queue(node, "discards-uncopied"), discarded(node, "deleted")
+    set_unchecked(node, name, "dlq.absent")
+    fill(node, name, "a")
+    work(node, name, "-n", "1", "--exec", "exit 65")
+    node.cli("topic", "delete-records", name, "--before", "end")
+    # Another isolation level empties the leader's cache.
+    node.cli("config", "set", "group", name, *dead_letters(node, name, UNCOMMITTED))
+    await_letters(node, name, 1)
+    eventually(lambda: discarded(node, "deleted"), before + 1, "the deleted jobs")
+    node.await_log("WARN", name, "has discarded 1 job", "deleted from the topic")
 
 
 def leave_work(node, partitions):

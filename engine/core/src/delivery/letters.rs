@@ -70,7 +70,8 @@ impl Delivery {
         queue.has_letters_in_flight = true;
         self.letters_in_flight += 1;
         let call = cx.next_call();
-        self.pending.insert(call, (id, Pending::Letters(ranges.clone())));
+        let are_lost = config.copies_record && run.is_none() && deleted.is_some();
+        self.pending.insert(call, (id, Pending::Letters(ranges.clone(), are_lost)));
         let (known, aborted) = aborted_in(first..last.plus(1), log, index);
         let known = if queue.config.is_read_committed { first } else { known };
         let letters = DeadLetters {
@@ -94,7 +95,7 @@ impl Delivery {
     pub(super) fn on_letters(
         &mut self,
         id: QueueId,
-        mut ranges: Vec<DeadRange>,
+        (mut ranges, are_lost): (Vec<DeadRange>, bool),
         result: Result<(), Offset>,
         cx: &Context<'_>,
     ) {
@@ -106,7 +107,11 @@ impl Delivery {
             ranges.iter_mut().for_each(|range| range.last = range.last.min(unwritten.plus(-1)));
             queue.letters_pause = Some(cx.now.instant.plus_ms(RETRY_MS));
         }
-        queue.state.iter_mut().for_each(|state| state.archive(&ranges));
+        let Some(state) = &mut queue.state else { return };
+        if are_lost {
+            state.count_deleted(&ranges);
+        }
+        state.archive(&ranges);
     }
 }
 

@@ -59,7 +59,8 @@ enum Pending {
     Watch,
     Validation(Validation),
     Write(ShareKey, LeaderEpoch),
-    Letters(Vec<DeadRange>),
+    /// With whether the log has deleted the records before they could be copied.
+    Letters(Vec<DeadRange>, bool),
 }
 
 /// The share-partitions of a shard.
@@ -202,8 +203,8 @@ impl Delivery {
                 }
                 self.on_written(id, result.map(drop), cx);
             }
-            (Pending::Letters(ranges), Answer::DeadLetters(result)) => {
-                self.on_letters(id, ranges, result, cx);
+            (Pending::Letters(ranges, are_lost), Answer::DeadLetters(result)) => {
+                self.on_letters(id, (ranges, are_lost), result, cx);
             }
             (pending, answer) => panic!("{answer:?} answers {pending:?}"),
         }

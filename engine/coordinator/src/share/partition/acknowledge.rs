@@ -253,6 +253,14 @@ impl SharePartition {
         self.archive(&ranges);
     }
 
+    /// Counts records that the log has deleted before their dead letters could get a copy.
+    pub fn count_deleted(&mut self, ranges: &[DeadRange]) {
+        for DeadRange { first, last, .. } in ranges {
+            let count = last.0.abs_diff(first.0) + 1;
+            self.discards.add_run(DiscardCause::Deleted, last.plus(1), count);
+        }
+    }
+
     /// Archives records whose dead letters are written.
     pub fn archive(&mut self, ranges: &[DeadRange]) {
         for dead in ranges {
