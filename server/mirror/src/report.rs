@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
 use serde::{Deserialize, Serialize};
 
 /// A question or an order. It may hold credentials, and so has no `Debug`.
@@ -15,6 +16,16 @@ pub enum Query {
     Check(Check),
     /// Has the syncing node run a whole round that begins after this query.
     Sync(Round),
+    /// Asks the syncing node which offsets of this mirror it no longer holds back.
+    Released(String),
+}
+
+impl Query {
+    /// The request that carries it, and describes no log.
+    pub(crate) fn request(&self) -> DescribeLogDirsRequest {
+        let mirrors = Some(serde_json::to_vec(self).expect("a query is JSON").into());
+        DescribeLogDirsRequest { topics: Some(Vec::new()), mirrors, ..Default::default() }
+    }
 }
 
 /// A mirror that a command is about to create or update.
@@ -74,6 +85,8 @@ pub enum Answer {
     Checked(Checked),
     /// The round has ended, with these obstacles to a promotion.
     Synced(Vec<Problem>),
+    /// No offset is held back that the source had so many milliseconds ago, if that is known.
+    Released(Option<u64>),
     /// Another node runs the sync, or this one does not know the mirror yet.
     NotSyncing,
     /// The query has failed.
@@ -194,6 +207,9 @@ pub struct PartitionReport {
     pub state: CopyState,
     /// The offset up to which the copy is committed.
     pub end: Option<i64>,
+    /// The offset before which the source has deleted records that the copy still has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deleted_before: Option<i64>,
     /// The source's last known high watermark.
     pub source_end: Option<i64>,
     /// The source's last stable offset at that time.

@@ -91,6 +91,12 @@ impl Running {
         NodeReport { sync: self.syncer.value.report(), ..self.copier.value.report() }
     }
 
+    /// See [`Answer::Released`].
+    #[must_use]
+    pub fn released_ms(&self) -> Option<u64> {
+        self.syncer.value.released_ms()
+    }
+
     /// Waits for a round of the sync.
     pub async fn round(&self, round: Round) -> Answer {
         let answer = timeout(ORDER_TIME, self.syncer.value.round(round)).await;

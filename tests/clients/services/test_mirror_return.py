@@ -1,7 +1,6 @@
 """What a seal and the way back leave of configs, offsets and records."""
 
 import contextlib
-import json
 import re
 
 from confluent_kafka import Producer
@@ -102,6 +101,10 @@ def test_a_first_copy_that_retention_overtakes_starts_again(site):
         eventually(lambda: len(west.attempt("consume", "t").stdout.split()), 1, "the records")
 
 
+def log_starts(node, *names):
+    return [ask(node, "topic", "describe", name)["partitions"][0]["earliest"] for name in names]
+
+
 def held_by(node):
     notes = [one["problem"] for one in status(node)["problems"] if one["kind"] == "group_held"]
     return re.findall(r"of `(\w+)`", "".join(notes))
@@ -120,12 +123,16 @@ def test_offsets_wait_for_their_output(site):
         await_copy(east, west, "out")
         for group, name in (("g", "in"), ("new", "in"), ("g", "moved")):
             commit(east, group, name, 4)
+        for name in ("in", "moved"):
+            east.cli("topic", "delete-records", name, "--before", "4")
         follow(east, west)
         expect((offsets(west, "in", "g", "new"), held_by(west)), ([2, 0], ["out"]), "undecided")
         mirror(west, "promote m --topics=moved")
         expect([offsets(west, name, "g") for name in ("in", "moved")], [[2], [4]], "promoted")
+        expect(log_starts(west, "in", "moved"), [0, 4], "the starts while an offset is held")
         producer.commit_transaction(60)
         eventually(lambda: follow(east, west) and offsets(west, "in", "g"), [4], "decided")
+        eventually(lambda: log_starts(west, "in"), [4], "the start afterwards")
 
         mirror(west, "limit m 1KiB")
         for _ in range(5):
@@ -151,12 +158,7 @@ def test_a_failover_raises_offsets_that_the_log_start_has_passed(site):
             commit(east, group, "in", offset)
         follow(east, west, "in", "out")
         eventually(lambda: offsets(west, "in", "behind", "ahead"), [2, 7], "the offsets")
-
-        def start():
-            described = json.loads(west.cli("topic", "describe", "in", "-o", "json"))
-            return described["partitions"][0]["earliest"]
-
-        eventually(start, 5, "the start of the copy")
+        eventually(lambda: log_starts(west, "in"), [5], "the start of the copy")
         east.kill()
         for flags, expected in (("--dry-run", 2), ("--topics=out", 2), ("", 5)):
             problems = mirror(west, f"failover m {flags}")["problems"]

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use corelog_client::failure::refusal;
 use corelog_client::nonblocking::{Error, Target};
+use corelog_metadata::mirror::GROUP;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_records::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
@@ -15,9 +16,11 @@ use corelog_wire::messages::produce::{
     PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData,
 };
 
+use super::lag::Millis;
 use super::pacer::FETCH_BYTES;
 use super::place::{Id, Place, by_topic};
 use super::table::{QUEUE_BYTES, Queued, Shared, Table};
+use crate::report::{Answer, Query};
 
 /// The line that each appending task serves.
 pub(super) const LINES: [usize; 5] = [0, 0, 0, 0, 1];
@@ -25,6 +28,7 @@ pub(super) const LINES: [usize; 5] = [0, 0, 0, 0, 1];
 const TIMEOUT_MS: i32 = 1_000;
 const PARTITIONS_MAX: usize = 1_000;
 const TRIM_INTERVAL: Duration = Duration::from_secs(1);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// One partition's part of a request.
 struct Append {
@@ -120,8 +124,12 @@ fn settle(table: &mut Table, appends: Vec<Append>, result: &Result<ProduceRespon
 pub(super) async fn trim(shared: Arc<Shared>) {
     loop {
         tokio::time::sleep(TRIM_INTERVAL).await;
-        let due = Vec::from_iter(shared.table().slots.iter().filter_map(|(id, slot)| {
-            slot.machine.to_trim().map(|offset| (*id, slot.local.clone(), offset))
+        if shared.table().slots.values().all(|slot| slot.machine.deleted_before().is_none()) {
+            continue;
+        }
+        let (released, now) = (Box::pin(released(&shared)).await, shared.now());
+        let due = Vec::from_iter(shared.table().slots.iter_mut().filter_map(|(id, slot)| {
+            slot.machine.trim(released, now).map(|offset| (*id, slot.local.clone(), offset))
         }));
         for some in due.chunks(PARTITIONS_MAX) {
             let request = trim_request(some);
@@ -137,6 +145,19 @@ pub(super) async fn trim(shared: Arc<Shared>) {
             }
         }
     }
+}
+
+/// The latest time of whose offsets the sync holds none back, if the syncing node tells it.
+async fn released(shared: &Shared) -> Option<Millis> {
+    let request = Query::Released(shared.table().work.mirror.name.clone()).request();
+    let (client, asked) = (shared.local.with_timeout(QUERY_TIMEOUT), shared.now());
+    let response = client.call(Target::Group(GROUP), &request).await.ok();
+    let json = response.and_then(|response| response.mirrors).unwrap_or_default();
+    let Ok(Answer::Released(Some(age_ms))) = serde_json::from_slice(&json) else {
+        client.forget_group(GROUP);
+        return None;
+    };
+    Some(asked.saturating_sub_unsigned(age_ms))
 }
 
 fn trim_request(due: &[(Id, Place, i64)]) -> DeleteRecordsRequest {

@@ -27,6 +27,8 @@ pub(super) struct Outcome {
     pub(super) groups: usize,
     /// When the offsets were read that groups keep for now, if any do.
     pub(super) held_since: Option<Instant>,
+    /// When the latest offsets were read whose output the copies have.
+    pub(super) released_at: Option<Instant>,
     pub(super) acls: usize,
     /// Whether no request has failed.
     pub(super) is_complete: bool,
@@ -62,6 +64,9 @@ impl Rounds {
             Box::pin(groups::sync(&context, baselines, &mut self.readings, renews)),
             Box::pin(acls::sync(&context)),
         );
+        if context.promotes() {
+            Box::pin(copiers::trim_promoted(&context)).await;
+        }
         if renews {
             self.renewed_at = Some(Instant::now());
         }
@@ -69,7 +74,8 @@ impl Rounds {
         let has_failed = |kind: &str| matches!(kind, FAILED | "unreachable" | "tls" | "login");
         let is_complete = !problems.list().iter().any(|(_, problem)| has_failed(&problem.kind));
         let (groups, held_since) = (groups.count, groups.held_since.map(Instant::from_std));
-        Ok(Outcome { problems, groups, held_since, acls, is_complete, has_new_topics })
+        let released_at = self.readings.released_at().map(Instant::from_std);
+        Ok(Outcome { problems, groups, held_since, released_at, acls, is_complete, has_new_topics })
     }
 }
 

@@ -38,6 +38,8 @@ struct Latest {
     report: SyncReport,
     /// The start of the last complete round, or when the offsets were read that it has left.
     completed: Option<Instant>,
+    /// The latest time of whose offsets a complete round has held none back.
+    released: Option<Instant>,
 }
 
 impl Syncer {
@@ -65,6 +67,14 @@ impl Syncer {
         let latest = lock(&self.latest);
         let age_ms = latest.completed.map(|at| at.elapsed().as_millis() as u64);
         is_syncing.then(|| SyncReport { age_ms, ..latest.report.clone() })
+    }
+
+    /// See [`Answer::Released`].
+    #[must_use]
+    pub fn released_ms(&self) -> Option<u64> {
+        let is_syncing = self.work.borrow().is_syncing;
+        let released = lock(&self.latest).released.filter(|_| is_syncing);
+        released.map(|at| at.elapsed().as_millis() as u64)
     }
 
     /// Runs a round. For a mirror that is not active, it only waits until no round runs.
@@ -175,6 +185,8 @@ impl Task {
                 latest.report.acls = outcome.acls as u64;
                 let synced = outcome.held_since.unwrap_or(began);
                 latest.completed = outcome.is_complete.then_some(synced).or(latest.completed);
+                let released = outcome.held_since.map_or(Some(began), |_| outcome.released_at);
+                latest.released = latest.released.max(released.filter(|_| outcome.is_complete));
                 self.history.review(&outcome.problems)
             }
             Err(problem) => {

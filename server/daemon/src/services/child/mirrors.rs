@@ -136,6 +136,9 @@ impl Mirrors {
                 Some(one) => drop(spawn_local(async move { reply(one.round(round).await) })),
                 None => reply(catalog.without_round(&round.mirror)),
             },
+            Query::Released(mirror) => {
+                reply(Answer::Released(running.get(&mirror).and_then(|one| one.released_ms())));
+            }
             Query::Check(check) => match (check.adoption(), catalog.proposed(check)) {
                 (adopts, Ok(mirror)) => {
                     let answer = threads::check(self.local.clone(), mirror, adopts);

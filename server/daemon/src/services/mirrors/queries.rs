@@ -48,6 +48,10 @@ impl Queries {
             Query::Status(only) => Answer::Status(self.status(only).await),
             Query::Sync(round) => self.round(round).await,
             Query::Check(_) => self.order(query).await,
+            Query::Released(_) => {
+                let answer = timeout(STATUS_TIME, self.link.ask_if_running(query)).await;
+                answer.ok().and_then(Result::ok).unwrap_or(Answer::NotSyncing)
+            }
         }
     }
 
@@ -101,7 +105,7 @@ impl Mirrors for Queries {
             let remedy = "use the command line of the node's release";
             return refused(Problem::fault("invalid", "the node cannot parse the query", remedy));
         };
-        let is_order = !matches!(query, Query::Status(_));
+        let is_order = !matches!(query, Query::Status(_) | Query::Released(_));
         let (permits, most) =
             if is_order { (&self.orders, OPEN_ORDERS) } else { (&self.status, OPEN_STATUS) };
         let Ok(permit) = permits.clone().try_acquire_owned() else {

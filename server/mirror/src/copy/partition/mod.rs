@@ -3,6 +3,7 @@
 //! A partition loads its checkpoint, locates the local log's end, compares, and then follows. Any
 //! failure on either side, and any change of a leader, leads back to the second step.
 
+mod deletions;
 mod facts;
 mod health;
 #[cfg(test)]
@@ -13,6 +14,7 @@ use corelog_base::id::Timestamp;
 use corelog_base::record::BatchHeader;
 use corelog_wire::error_code::ErrorCode;
 
+use self::deletions::Deletions;
 pub(super) use self::facts::{Checkpoint, Contact, Located, Marks, Want};
 pub(super) use self::health::GRACE;
 use self::health::Trouble;
@@ -70,6 +72,7 @@ pub(super) struct Partition {
     is_purged: bool,
 
     source_start: i64,
+    deletions: Deletions,
     source_stable: Option<i64>,
     source_end: Option<i64>,
     contact: Option<Millis>,
@@ -285,6 +288,11 @@ impl Partition {
     }
 
     fn extend(&mut self, end: i64, records: Bytes, now: Millis) -> Result<Option<Run>, Malformed> {
+        // The gap may have had the marker of an open transaction, whose records then cannot stay.
+        let may_keep = !self.is_first && !self.is_blank && self.transactions.is_empty();
+        if self.source_start > self.next && !may_keep {
+            self.deletions.hurry(self.source_start);
+        }
         if self.is_first && self.source_start > self.next {
             // The log's start follows the source's, so none of the copy's records stays.
             (self.is_blank, self.transactions) = (true, Transactions::default());
@@ -408,16 +416,6 @@ impl Partition {
         self.local.back_off(problem, now);
     }
 
-    /// The offset before which local records are to be deleted.
-    pub(super) fn to_trim(&self) -> Option<i64> {
-        let start = self.source_start.min(self.committed?);
-        (self.is_following() && start > self.start).then_some(start)
-    }
-
-    pub(super) fn trimmed(&mut self, start: i64) {
-        self.start = self.start.max(start);
-    }
-
     fn miss(&mut self) {
         self.stop = Some(Box::new(problems::records_missed(self.next, self.source_start)));
     }
@@ -469,6 +467,7 @@ impl Partition {
             state,
             problem,
             end: self.committed,
+            deleted_before: self.deleted_before(),
             source_end: self.source_end,
             source_stable: if is_stable { self.source_end } else { self.source_stable },
             // Compaction may have removed a marker that the source's stable offset has passed.

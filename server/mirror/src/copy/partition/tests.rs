@@ -64,6 +64,8 @@ struct World {
     log: Vec<(BatchHeader, Bytes)>,
     start: i64,
     now: Millis,
+    /// How long the sync holds offsets back.
+    hold: Millis,
 }
 
 impl World {
@@ -109,7 +111,8 @@ impl World {
             if let Some(below) = self.machine.to_locate() {
                 self.locate(below);
             }
-            self.start = self.machine.to_trim().unwrap_or(self.start);
+            let released = Some(self.now - self.hold);
+            self.start = self.machine.trim(released, self.now).unwrap_or(self.start);
             let Some(Want { offset, .. }) = self.machine.want() else { continue };
             if !(start..=source.len() as i64).contains(&offset) {
                 self.machine.out_of_range(start, end, self.now);
@@ -205,6 +208,37 @@ fn a_first_copy_that_retention_overtakes_starts_again() {
             world.follow("________i", 20);
             assert_eq!(world.outcome().contains("records_missed"), after.ends_with('f'), "{after}");
         }
+    }
+}
+
+#[test]
+fn deleted_records_stay_for_a_while_if_offsets_are_held_back() {
+    for (before, after, hold, seconds, expected) in [
+        ("abc", "__cd", 20_000, 15, "0..4 Copying"),
+        ("abc", "__cd", 20_000, 25, "2..4 Copying"),
+        ("abc", "__cd", HOUR, 890, "0..4 Copying"),
+        ("abc", "__cd", HOUR, 910, "2..4 Copying"),
+        // The copy passes over offsets, which may have had a marker.
+        ("abc", "____e", HOUR, 5, "0..5 Copying"),
+        ("abT", "____e", HOUR, 5, "4..5 Copying"),
+        ("", "____e", HOUR, 5, "4..5 Copying"),
+    ] {
+        let mut world = World { hold, ..World::after(before) };
+        world.machine.allow(None, true);
+        // A new connection does not prolong the wait.
+        world.follow(after, seconds / 2);
+        world.machine.reroute();
+        world.follow(after, seconds - seconds / 2);
+        assert_eq!(world.outcome(), expected, "{before}, then {after} for {seconds} s");
+    }
+}
+
+#[test]
+fn a_source_that_keeps_deleting_is_followed_behind_the_held_offsets() {
+    let mut world = World { hold: 30_000, ..World::after("a") };
+    for start in 0..40 {
+        world.follow(&("_".repeat(start as usize) + "aa"), 5);
+        assert!((start - 20..=(start - 6).max(0)).contains(&world.start), "{}", world.outcome());
     }
 }
 

@@ -102,6 +102,11 @@ impl Readings {
         self.released.get(group)?.get(&place)
     }
 
+    /// When the released offsets were read.
+    pub(crate) fn released_at(&self) -> Option<Instant> {
+        self.released_at
+    }
+
     /// When the released offsets were read, or else those that have waited longest.
     pub(crate) fn since(&self) -> Option<Instant> {
         self.released_at.or(self.waiting.first().map(|one| one.at))
