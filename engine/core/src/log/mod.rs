@@ -99,7 +99,7 @@ pub use index_file::{
 };
 pub use journaling::Journaling;
 pub use kept::KeptRecords;
-pub use kept_expiry::{Expiry, KeptSet, expired_sets};
+pub use kept_expiry::{Expiry, KeptKind, KeptSet, expired_sets};
 pub use manifest::{ManifestUpdate, snapshot};
 pub use moving::{Copies, Difference};
 pub(crate) use offset_check::OffsetCheck;

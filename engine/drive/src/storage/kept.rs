@@ -9,11 +9,12 @@ use std::path::{Path, PathBuf};
 use corelog_core::boot::effect::Kept;
 use corelog_core::finding::{Finding, Findings};
 use corelog_core::id::{TopicId, TopicPartition};
-use corelog_core::log::{KeptRecords, KeptSet};
+use corelog_core::log::{KeptKind, KeptRecords, KeptSet};
 use corelog_core::position::LogVersion;
 use corelog_os::file::{self, Access, Existence};
 
 use crate::storage::layout::{Layout, ORPHANS, parse_orphan};
+use crate::storage::quarantine::OUTLINE;
 use crate::storage::replace::{replace_file, sync_parent};
 
 pub(super) const DAMAGED: &str = "damaged";
@@ -197,34 +198,74 @@ pub fn find_kept(directory: &Path, findings: &mut Findings) {
     }
 }
 
-/// The directories in `truncated/` of a data directory, at so many milliseconds since 1970.
+/// The records that are kept in a data directory, at so many milliseconds since 1970.
 #[must_use]
 pub fn kept_sets(directory: &Path, now_ms: u64) -> Vec<(PathBuf, KeptSet)> {
-    let sets = filled(&directory.join(TRUNCATED)).filter_map(|(name, path)| {
-        let partition = parse_orphan(name.split('.').next()?)?;
-        // Unlike the time of modification, this also changes when an old log is moved here.
-        let changed_ms = u64::try_from(fs::metadata(&path).ok()?.ctime()).ok()? * 1_000;
-        let files = fs::read_dir(&path).ok()?.filter_map(|file| file.ok()?.metadata().ok());
-        let (is_uncommitted, bytes) =
-            (name.ends_with(UNREPLICATED), files.map(|it| it.len()).sum());
-        Some((
-            path,
-            KeptSet { partition, is_uncommitted, age_ms: now_ms.saturating_sub(changed_ms), bytes },
-        ))
+    let all = kept_by_topic(directory).into_iter().flat_map(|(path, topic)| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        let is_truncated = path.starts_with(directory.join(TRUNCATED));
+        let kind = match topic {
+            TopicId::METADATA => losses_beside(&path).map(KeptKind::Journal),
+            _ if !is_truncated => Some(KeptKind::Unplaced(topic)),
+            _ if name.ends_with(UNREPLICATED) => Some(KeptKind::Uncommitted(topic)),
+            _ => Some(KeptKind::Committed(topic)),
+        };
+        // A shard may add to these directories at any time, so each of their entries is a set.
+        let is_shared = ["offline-", "skipped-"].iter().any(|kind| name.starts_with(kind));
+        let paths = if is_shared { entries(&path).collect() } else { vec![path] };
+        paths.into_iter().filter_map(move |path| kept_set(path, kind.clone()?, now_ms))
     });
-    sets.collect()
+    all.collect()
 }
 
-/// The files and directories in `truncated/`, `damaged/` and `orphans/` of a data directory that
-/// belong to one topic each.
+fn kept_set(path: PathBuf, kind: KeptKind, now_ms: u64) -> Option<(PathBuf, KeptSet)> {
+    // An outline is as old as its log.
+    let log = path.extension().is_some_and(|it| it == OUTLINE).then(|| path.with_extension(""));
+    let facts = fs::metadata(log.as_ref().filter(|log| log.exists()).unwrap_or(&path)).ok()?;
+    // Unlike the time of modification, this also changes when a file is moved or linked here.
+    let age_ms = now_ms.saturating_sub(u64::try_from(facts.ctime()).ok()? * 1_000);
+    let bytes = match kind {
+        KeptKind::Uncommitted(_) => {
+            entries(&path).filter_map(|file| Some(fs::metadata(file).ok()?.len())).sum()
+        }
+        KeptKind::Committed(_) | KeptKind::Unplaced(_) | KeptKind::Journal(_) => 0,
+    };
+    Some((path, KeptSet { kind, age_ms, bytes }))
+}
+
+/// The topics of which a file's salvage may have lost records; `None` if that cannot be told.
+fn losses_beside(file: &Path) -> Option<Vec<TopicId>> {
+    match fs::read_to_string(file.with_file_name(LOSSES)) {
+        Ok(lines) => lines.lines().map(topic_of).collect(),
+        Err(error) => (error.kind() == ErrorKind::NotFound).then(Vec::new),
+    }
+}
+
+/// The files and directories with records in `truncated/`, `damaged/` and `orphans/` of a data
+/// directory, each with its topic. The copy of a journal has many topics. It is listed under the
+/// metadata's id, which is never deleted.
 #[must_use]
 pub fn kept_by_topic(directory: &Path) -> Vec<(PathBuf, TopicId)> {
     let damaged = directory.join(DAMAGED);
     let salvages = filled(&damaged).filter(|(name, _)| name.starts_with(START));
     let parents = [directory.join(TRUNCATED), directory.join(ORPHANS), damaged.clone()];
-    let parents = parents.into_iter().chain(salvages.map(|(_, path)| path));
-    let entries = parents.flat_map(|parent| fs::read_dir(parent).into_iter().flatten().flatten());
-    entries.filter_map(|it| Some((it.path(), topic_of(it.file_name().to_str()?)?))).collect()
+    let parents = parents.into_iter().map(|path| (path, false));
+    let parents = parents.chain(salvages.map(|(_, path)| (path, true)));
+    let all = parents.flat_map(|(parent, is_salvage)| {
+        entries(&parent).filter_map(move |path| {
+            let name = path.file_name()?.to_str()?;
+            let topic = match is_salvage && name.ends_with(".journal") {
+                true => TopicId::METADATA,
+                false => topic_of(name).filter(|topic| *topic != TopicId::METADATA)?,
+            };
+            Some((path, topic))
+        })
+    });
+    all.collect()
+}
+
+fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path())
 }
 
 /// The topic id that a kept file's name begins with, perhaps after its kind or its number.
@@ -300,6 +341,42 @@ pub(super) fn filled(directory: &Path) -> impl Iterator<Item = (String, PathBuf)
 mod tests {
     use super::*;
     use crate::testdir::TestDir;
+
+    #[test]
+    fn every_kind_of_kept_record_can_expire() {
+        use KeptKind::{Committed, Journal, Uncommitted, Unplaced};
+        let id = TopicId([1; 16]);
+        // A file, with `|` after the path of its set. Then the losses beside that set.
+        for (place, losses, kind) in [
+            ("truncated/ID-0.1-1|/0.log", None, Some(Committed(id))),
+            ("truncated/ID-0.rebuilt|/0.log", None, Some(Committed(id))),
+            ("truncated/ID-0.1-1.unreplicated|/0.log", None, Some(Uncommitted(id))),
+            ("damaged/offline-ID-0/log|/0.log", None, Some(Unplaced(id))),
+            ("damaged/offline-ID-0/log.outline|", None, Some(Unplaced(id))),
+            ("damaged/uncompared-ID-0|/0.log", None, Some(Unplaced(id))),
+            ("damaged/skipped-ID-0/0.log|", None, Some(Unplaced(id))),
+            ("damaged/start-1/ID-0-0.from-0|", None, Some(Unplaced(id))),
+            ("damaged/start-1/1.ID-0-1.rescue|", None, Some(Unplaced(id))),
+            ("damaged/start-1/s0-0.journal|", None, Some(Journal(Vec::new()))),
+            ("damaged/start-1/1.s0-0.journal|", Some("ID-0 5\n"), Some(Journal(vec![id]))),
+            ("damaged/start-1/s0-0.journal|", Some("ID-0 5\ngarbled\n"), None),
+            ("damaged/start-1/damage.txt|", None, None),
+            ("orphans/ID|/0/0.log", None, Some(Unplaced(id))),
+            ("orphans/ID-0-00000000000000000000.log|", None, Some(Unplaced(id))),
+            ("orphans/s0-0.journal|", None, None),
+        ] {
+            let (dir, named) = (TestDir::new(), |text: &str| text.replace("ID", &id.to_string()));
+            let set = dir.path().join(named(place.split('|').next().unwrap()));
+            let file = dir.path().join(named(&place.replace('|', "")));
+            fs::create_dir_all(file.parent().unwrap()).unwrap();
+            fs::write(file, "records").unwrap();
+            if let Some(losses) = losses {
+                fs::write(set.with_file_name(LOSSES), named(losses)).unwrap();
+            }
+            let found = kept_sets(dir.path(), 0).into_iter().map(|(path, it)| (path, it.kind));
+            assert_eq!(Vec::from_iter(found), Vec::from_iter(kind.map(|it| (set, it))), "{place}");
+        }
+    }
 
     #[test]
     fn every_kind_of_kept_file_has_a_finding() {

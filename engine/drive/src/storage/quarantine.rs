@@ -19,7 +19,7 @@ use crate::storage::start_marker;
 use crate::storage::sweep::Sweeper;
 
 /// The extension of the file beside an old log's directory.
-const OUTLINE: &str = "outline";
+pub(super) const OUTLINE: &str = "outline";
 
 /// The partitions that have old logs.
 pub(super) fn quarantined(layout: &Layout) -> Vec<TopicPartition> {
