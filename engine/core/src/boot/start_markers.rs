@@ -48,16 +48,18 @@ impl StartMarkers {
         earlier.all(|entry| entry.head.next_offset <= marker.base).then_some(marker)
     }
 
-    /// Raises the start of a replayed log, unless the log was truncated since its marker was made.
+    /// Raises the start of a replayed log. A truncation since the marker was made may have put
+    /// other records below it, so the marker counts only if all segments there are older.
     pub(super) fn apply(
         &self,
         partition: TopicPartition,
         log: &mut LogImage,
     ) -> Result<(), Offline> {
-        let cut = log.start_marker(partition).generation.cut;
-        let Some(marker) = self.all.get(&partition).filter(|it| it.generation.cut >= cut) else {
+        let Some(marker) = self.all.get(&partition) else { return Ok(()) };
+        let mut below = log.segments.iter().take_while(|segment| segment.base < marker.base);
+        if below.any(|segment| segment.generation.cut > marker.generation.cut) {
             return Ok(());
-        };
+        }
         let (start, end) = (marker.base, log.end.offset);
         if end < start {
             return Err(Offline::Unknown(format!(
@@ -76,7 +78,7 @@ mod tests {
     use super::*;
     use crate::file::SegmentGeneration;
     use crate::id::Offset;
-    use crate::position::LogVersion;
+    use crate::position::{LogVersion, SegmentEnd};
 
     #[test]
     fn a_marker_raises_the_start_unless_a_truncation_has_followed_it() {
@@ -104,6 +106,21 @@ mod tests {
             log.segments[0].generation.cut = 1;
             let start = markers.apply(partition, &mut log).ok().map(|()| log.log_start.0);
             assert_eq!(start, expected, "{name}");
+        }
+    }
+
+    #[test]
+    fn a_truncation_above_a_marker_brings_no_deleted_record_back() {
+        let partition = TopicPartition::METADATA;
+        // The log has the offsets 0 to 9. Those from 5 on were appended after a truncation.
+        for (marked, expected) in [(3, 3), (5, 5), (6, 0)] {
+            let mut log = LogImage::empty(LogVersion::default());
+            log.roll(SegmentEnd { next_offset: Offset(5), bytes: 100 });
+            log.end.offset = Offset(10);
+            log.segments[1].generation.cut = 1;
+            let all = [(partition, SegmentId::new(partition, Offset(marked)))].into();
+            StartMarkers { all, is_asked: false }.apply(partition, &mut log).unwrap();
+            assert_eq!(log.log_start, Offset(expected), "{marked}");
         }
     }
 }
