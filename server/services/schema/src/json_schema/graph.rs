@@ -1,5 +1,7 @@
 //! A schema as a graph of subschemas, whose keywords are checked and whose `$ref`s are resolved.
 
+use std::collections::BTreeSet;
+
 use crate::json::Json;
 
 /// The place of a node in its graph. Subschemas that are written alike have one id.
@@ -18,6 +20,9 @@ pub(super) const ANNOTATIONS: [&str; 6] =
 /// The names that `type` takes.
 pub(super) const TYPES: [&str; 7] =
     ["null", "boolean", "integer", "number", "string", "array", "object"];
+
+/// What each subschema adds to the `bytes` of its parent.
+pub(super) const ENTRY_BYTES: usize = 16;
 
 /// What follows a keyword.
 #[derive(Debug, PartialEq, Eq, Hash)]
@@ -127,8 +132,16 @@ pub(super) struct Graph {
     pub(super) nodes: Vec<Node>,
     pub(super) root: Id,
     pub(super) pattern_count: usize,
-    /// A dynamic reference, in quotes, that may have other targets than the one in the graph.
-    pub(super) unbound: Option<String>,
+    pub(super) unbound: Option<Unbound>,
+}
+
+/// A dynamic reference that may have other targets than the one in the graph.
+#[derive(Debug)]
+pub(super) struct Unbound {
+    /// In quotes.
+    pub(super) reference: String,
+    /// The names and texts of the schema and its references, in one spelling.
+    pub(super) documents: BTreeSet<(String, String)>,
 }
 
 impl Graph {

@@ -7,7 +7,9 @@ use std::collections::{HashMap, HashSet};
 use std::hash::{BuildHasher, RandomState};
 
 use super::engine;
-use super::graph::{ANNOTATIONS, Argument, FALSE, Graph, Id, Node, TRUE, TYPES};
+use super::graph::{
+    ANNOTATIONS, Argument, ENTRY_BYTES, FALSE, Graph, Id, Node, TRUE, TYPES, Unbound,
+};
 use super::number;
 use super::resolve::{Draft, Located, Resolver, Scope, address, meta_schema};
 use super::text::{excerpt, segment, shown};
@@ -115,7 +117,7 @@ pub(super) fn load(root: &Json, references: &[(&str, Json)]) -> Result<Graph, Sc
         link_by_address: HashMap::new(),
         path: "#".to_owned(),
     };
-    let root = loader.schema(loader.resolver.root())?;
+    let top = loader.schema(loader.resolver.root())?;
     // A list of work, so that a chain of references takes no stack.
     let mut next = 0;
     while let Some(link) = loader.links.get(next) {
@@ -128,7 +130,20 @@ pub(super) fn load(root: &Json, references: &[(&str, Json)]) -> Result<Graph, Sc
     loader.shorten_aliases()?;
     loader.nodes.shrink_to_fit();
     let pattern_count = loader.nodes.iter().flat_map(Node::patterns).count();
-    Ok(Graph { nodes: loader.nodes, root, pattern_count, unbound: loader.resolver.unbound })
+    let unbound = loader.resolver.unbound.map(|reference| {
+        let all = references.iter().map(|(name, json)| (*name, json)).chain([("", root)]);
+        let documents = all.map(|(name, json)| (name.to_owned(), respelled(json).to_string()));
+        Unbound { reference, documents: documents.collect() }
+    });
+    Ok(Graph { nodes: loader.nodes, root: top, pattern_count, unbound })
+}
+
+/// One spelling for equal values.
+fn respelled(value: &Json) -> Json {
+    let mut value = value.clone();
+    value.sort_keys();
+    number::respell(&mut value, number::by_value);
+    value
 }
 
 impl<'a> Loader<'a> {
@@ -254,9 +269,7 @@ impl<'a> Loader<'a> {
         if let (Form::Pattern, Json::String(pattern)) = (form, value) {
             engine::check_syntax(pattern).map_err(|why| self.invalid(&why))?;
         }
-        let mut value = value.clone();
-        value.sort_keys();
-        number::respell(&mut value, number::by_value);
+        let mut value = respelled(value);
         match (form, &mut value) {
             (Form::Type | Form::Names, names) => remove_repeats(names),
             (Form::NamedNames, Json::Object(lists)) => {
@@ -399,11 +412,10 @@ fn remove_repeats(list: &mut Json) {
 }
 
 fn size(argument: &Argument) -> usize {
-    const ENTRY: usize = 16;
     match argument {
         Argument::Value(value) => value.to_string().len(),
-        Argument::One(_) => ENTRY,
-        Argument::List(ids) => ENTRY * ids.len(),
-        Argument::Named(entries) => entries.iter().map(|(name, _)| ENTRY + name.len()).sum(),
+        Argument::One(_) => ENTRY_BYTES,
+        Argument::List(ids) => ENTRY_BYTES * ids.len(),
+        Argument::Named(entries) => entries.iter().map(|(name, _)| ENTRY_BYTES + name.len()).sum(),
     }
 }

@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 use super::engine::{self, BACKTRACKS};
 use super::expansion::Expansion;
-use super::graph::{Graph, Id};
+use super::graph::{Graph, Id, Unbound};
 use super::text::{excerpt, quoted};
 use super::{lower, rounding};
 use crate::json::Json;
@@ -92,7 +92,7 @@ impl Failure {
 
 impl Validator {
     pub(super) fn new(graph: &Graph) -> Result<Box<Validator>, SchemaError> {
-        if let Some(reference) = &graph.unbound {
+        if let Some(Unbound { reference, .. }) = &graph.unbound {
             return Err(SchemaError::Invalid(format!(
                 "the schema cannot validate records: several subschemas declare the anchor of the \
                  dynamic reference {reference}; declare it in the top schema, or use $ref"

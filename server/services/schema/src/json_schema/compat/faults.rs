@@ -11,8 +11,11 @@ pub(super) type Pair<'a> = (View<'a>, View<'a>);
 pub(super) trait Judge<'a> {
     fn is_compatible(&mut self, pair: Pair<'a>) -> bool;
 
-    /// Counts the work of reading the keywords of two subschemas, and says whether to go on.
-    fn read(&mut self, pair: Pair<'a>) -> bool;
+    /// Counts the work of reading so many bytes of keywords, and says whether to go on.
+    fn read(&mut self, bytes: usize) -> bool;
+
+    /// Whether two whole nodes have the same constraints, at any depth.
+    fn is_same(&mut self, pair: Pair<'a>) -> bool;
 
     /// A hash that subschemas share if they are written alike.
     fn likeness(&mut self, view: View<'a>) -> u64;

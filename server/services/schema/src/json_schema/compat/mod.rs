@@ -12,6 +12,8 @@ mod faults;
 mod likeness;
 mod object;
 mod overlap;
+mod sameness;
+mod shape;
 mod unlisted;
 mod values;
 mod view;
@@ -23,6 +25,7 @@ use serde_json::json;
 
 use self::faults::{Fault, Faults, Judge, Pair};
 use self::likeness::Likeness;
+use self::sameness::Sameness;
 use self::view::{Part, View};
 use super::engine;
 use super::graph::{Graph, TRUE};
@@ -43,10 +46,23 @@ const PATTERN_STEPS: usize = 500;
 const PATH_BYTES: usize = 2000;
 
 pub(super) fn check(writer: &Graph, reader: &Graph) -> Result<Vec<Incompatibility>, SchemaError> {
+    if let Some(unbound) = reader.unbound.as_ref().or(writer.unbound.as_ref()) {
+        let is_unchanged = reader.unbound.as_ref().zip(writer.unbound.as_ref());
+        let is_unchanged = is_unchanged.is_some_and(|(new, old)| new.documents == old.documents);
+        return Ok(Vec::from_iter((!is_unchanged).then(|| dynamic(reader, &unbound.reference))));
+    }
     let pair = (View::of(writer, writer.root), View::of(reader, reader.root));
     let mut check = Check::default();
     let found = if check.is_compatible(pair) { Vec::new() } else { check.explain(pair) };
     check.error.map_or(Ok(found), Err)
+}
+
+/// The graph has only one of the targets of such a reference, so no change can be judged.
+fn dynamic(reader: &Graph, reference: &str) -> Incompatibility {
+    let own = format!("the dynamic reference {reference}, whose target depends on the path to it");
+    let other = "other definitions, which cannot be compared with that".to_owned();
+    let (reader, writer) = if reader.unbound.is_some() { (own, other) } else { (other, own) };
+    Incompatibility { kind: "DYNAMIC_REFERENCE_CHANGED", path: "#/".to_owned(), reader, writer }
 }
 
 fn apply_rules<'a>(faults: &mut Faults<'_, 'a>, pair @ (writer, reader): Pair<'a>) {
@@ -110,6 +126,7 @@ struct Check<'a> {
     queue: VecDeque<usize>,
     patterns: HashMap<&'a str, jsonschema::Validator>,
     likeness: Likeness,
+    sameness: Sameness<'a>,
     steps: usize,
     /// With an error every answer is yes, which ends the rules' searches at once.
     error: Option<SchemaError>,
@@ -235,8 +252,16 @@ impl<'a> Judge<'a> for Check<'a> {
         self.verdicts[place].is_compatible
     }
 
-    fn read(&mut self, pair: Pair<'a>) -> bool {
-        self.spend(1 + reading_steps(pair))
+    fn read(&mut self, bytes: usize) -> bool {
+        self.spend(1 + bytes / STEP_BYTES)
+    }
+
+    fn is_same(&mut self, pair: Pair<'a>) -> bool {
+        if !self.spend(1) {
+            return true;
+        }
+        let (is_same, pairs, bytes) = self.sameness.of(pair, &mut self.likeness);
+        !self.spend(pairs + bytes / STEP_BYTES) || is_same
     }
 
     fn likeness(&mut self, view: View<'a>) -> u64 {

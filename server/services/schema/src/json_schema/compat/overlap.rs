@@ -1,125 +1,185 @@
-//! Finds a branch of a `oneOf` that has come to fit the records of another. Those records then fit
-//! two branches, and are invalid.
+//! Finds a branch of a `oneOf` that may have come to fit the records of another. Those records then
+//! fit two branches, and are invalid.
 //!
 //! The rules here do not ask whether two subschemas are compatible: within a recursive schema, a
 //! yes may still be withdrawn.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use super::faults::{Faults, Judge, Pair};
+use super::sameness::{is_constraint, paired};
+use super::shape::{LEVELS, Shape};
 use super::view::{Part, View};
 use crate::json::Json;
-use crate::json_schema::expansion::in_place;
-use crate::json_schema::graph::{ANNOTATIONS, Argument, FALSE, Node};
 
-/// The old branches times the new or changed ones, beyond which none are compared.
-const PAIRS: usize = 10_000;
-
-/// The levels of subschemas that are followed.
-const LEVELS: u8 = 8;
-
-/// The keywords by which an object may need or expect a property that it does not list.
-const UNLISTED: [&str; 5] =
-    ["const", "enum", "minProperties", "dependentRequired", "patternProperties"];
-
-/// The reader is a `oneOf`. Branches that overlapped before may go on doing so.
+/// The reader is a `oneOf`, of which only one branch may take the records of each old one.
 pub(super) fn compare<'a>(faults: &mut Faults<'_, 'a>, (writer, reader): Pair<'a>) {
-    let old = if writer.part == Part::OneOf { writer.members() } else { vec![writer] };
-    let (judge, mut fresh) = (&mut *faults.judge, reader.members());
-    let known = HashSet::<u64>::from_iter(old.iter().map(|one| judge.likeness(*one)));
-    let kept = HashSet::<u64>::from_iter(fresh.iter().map(|one| judge.likeness(*one)));
-    fresh.retain(|one| !known.contains(&judge.likeness(*one)));
-    if old.len() * fresh.len() > PAIRS {
-        return;
-    }
-    let overlapped = old.iter().copied().filter(|one| one.is_whole_node()).find(|&branch| {
-        let likeness = judge.likeness(branch);
-        let rivals = fresh.iter().filter(|one| overlap(judge, branch, **one)).count();
-        rivals + usize::from(kept.contains(&likeness)) > 1
-            && !old.iter().any(|&other| {
-                other != branch
-                    && (judge.likeness(other) == likeness || overlap(judge, branch, other))
-            })
+    let branches = |of: View<'a>| Vec::from_iter(of.node().list("oneOf").iter().map(|b| of.at(*b)));
+    let (around, old) = match writer.part {
+        Part::OneOf => (Shape::around(writer), branches(writer)),
+        _ => (Shape::any(true), vec![writer]),
+    };
+    let judge = &mut *faults.judge;
+    let (is_kept, fresh) = sort_out(judge, &old, branches(reader));
+    let shapes = fresh.iter().map(|one| Shape::any(false).and(judge, *one)).collect();
+    let mut fresh = Fresh { former: vec![0; fresh.len()], views: fresh, shapes, tags: [].into() };
+    let overlapped = (0..old.len()).find(|&at| {
+        let allowed = usize::from(!is_kept[at]);
+        if fresh.views.len() <= allowed || !judge.read(0) {
+            return false;
+        }
+        let own = around.and(judge, old[at]);
+        let mut rivals = fresh.candidates(judge, &own);
+        rivals.retain(|rival| !own.is_apart(judge, &fresh.shapes[*rival], LEVELS));
+        rivals.len() > allowed && {
+            rivals.retain(|rival| !fresh.overlapped_before(judge, *rival, &own, (&old, at)));
+            rivals.len() > allowed
+        }
     });
-    if let Some(branch) = overlapped {
-        let after = "two branches that fit the same values of it, which makes those invalid";
-        faults.add("oneOf", "ONE_OF_BRANCHES_OVERLAP", &branch.describe(), after);
+    if let Some(at) = overlapped {
+        let after = "two branches that may fit the same values of it, which makes those invalid";
+        faults.add("oneOf", "ONE_OF_BRANCHES_OVERLAP", &old[at].describe(), after);
     }
 }
 
-fn overlap<'a>(judge: &mut dyn Judge<'a>, one: View<'a>, other: View<'a>) -> bool {
-    takes(judge, (one, other), LEVELS) || takes(judge, (other, one), LEVELS)
+/// Whether each old branch is unchanged, and the branches that are new or changed.
+fn sort_out<'a>(
+    judge: &mut dyn Judge<'a>,
+    old: &[View<'a>],
+    mut new: Vec<View<'a>>,
+) -> (Vec<bool>, Vec<View<'a>>) {
+    let mut alike: HashMap<u64, Vec<usize>> = HashMap::new();
+    for (at, one) in old.iter().enumerate().filter(|(_, one)| one.is_whole_node()) {
+        alike.entry(judge.likeness(*one)).or_default().push(at);
+    }
+    let mut is_kept = vec![false; old.len()];
+    new.retain(|one| {
+        let Some(free) = alike.get_mut(&judge.likeness(*one)) else { return true };
+        let twin = free.iter().position(|at| judge.is_same((old[*at], *one)));
+        twin.inspect(|twin| is_kept[free.swap_remove(*twin)] = true).is_none()
+    });
+    (is_kept, new)
 }
 
-/// Whether the second subschema surely takes values of the first. An object counts with all the
-/// properties that it lists, so two that share only `{}` are apart.
-fn takes<'a>(judge: &mut dyn Judge<'a>, pair @ (narrow, wide): Pair<'a>, levels: u8) -> bool {
-    let Some(below) = levels.checked_sub(1) else { return false };
-    if narrow.id == FALSE || wide.id == FALSE || !judge.read(pair) {
-        return false;
+/// The branches by the constants that they allow in one place.
+#[derive(Default)]
+struct Tags<'a> {
+    by_value: HashMap<&'a Json, Vec<usize>>,
+    untagged: Vec<usize>,
+}
+
+/// The reader's new and changed branches.
+struct Fresh<'a> {
+    views: Vec<View<'a>>,
+    shapes: Vec<Shape<'a>>,
+    /// For each, the old branch that it was last found to stem from.
+    former: Vec<usize>,
+    /// By the name of a property, or `None` for the value itself.
+    tags: HashMap<Option<&'a str>, Tags<'a>>,
+}
+
+impl<'a> Fresh<'a> {
+    /// Those that no constant keeps apart from a shape, so that a wide union has few pairs.
+    fn candidates(&mut self, judge: &mut dyn Judge<'a>, own: &Shape<'a>) -> Vec<usize> {
+        let mut fewest: Option<BTreeSet<usize>> = None;
+        let names = own.required.iter().copied().filter(|_| own.is_object());
+        for place in [None].into_iter().chain(names.map(Some)) {
+            let Some(values) = constants_at(judge, own, place) else { continue };
+            let tags = self.tags.entry(place).or_insert_with(|| tags(judge, &self.shapes, place));
+            let tagged = values.iter().filter_map(|value| tags.by_value.get(value)).flatten();
+            let found = Vec::from_iter(tagged.chain(&tags.untagged).copied());
+            if !judge.read(found.len()) {
+                return Vec::new();
+            }
+            if fewest.as_ref().is_none_or(|fewest| found.len() < fewest.len()) {
+                fewest = Some(BTreeSet::from_iter(found));
+            }
+        }
+        fewest.map_or_else(|| (0..self.views.len()).collect(), Vec::from_iter)
     }
-    let own = narrow.node();
-    let required = HashSet::<&str>::from_iter(own.names("required"));
-    let mut inner = |one, other| takes(judge, (narrow.at(one), wide.at(other)), below);
-    wide.node().keywords.iter().all(|(keyword, argument)| match (*keyword, argument) {
-        _ if ANNOTATIONS.contains(keyword) => true,
-        ("type", _) => has_types(own, wide.node()),
-        ("const" | "enum", _) => {
-            let allowed = HashSet::<&Json>::from_iter(constants(wide.node()));
-            constants(own).iter().any(|value| allowed.contains(value))
+
+    /// Whether the values of an old branch that fit a rival were invalid already, because they
+    /// fitted another old branch too.
+    fn overlapped_before(
+        &mut self,
+        judge: &mut dyn Judge<'a>,
+        rival: usize,
+        own: &Shape<'a>,
+        (old, at): (&[View<'a>], usize),
+    ) -> bool {
+        let mut others = (self.former[rival]..old.len()).chain(0..self.former[rival]);
+        let new = self.views[rival];
+        let found = others.find(|&one| one != at && fitted(judge, own, (old[one], new), LEVELS));
+        found.inspect(|found| self.former[rival] = *found).is_some()
+    }
+}
+
+fn constants_at<'a>(
+    judge: &mut dyn Judge<'a>,
+    shape: &Shape<'a>,
+    place: Option<&str>,
+) -> Option<HashSet<&'a Json>> {
+    place.map_or_else(|| shape.constants.clone(), |name| shape.property(judge, name).constants)
+}
+
+fn tags<'a>(judge: &mut dyn Judge<'a>, shapes: &[Shape<'a>], place: Option<&str>) -> Tags<'a> {
+    let mut tags = Tags::default();
+    for (at, shape) in shapes.iter().enumerate() {
+        match constants_at(judge, shape, place) {
+            Some(all) => all.into_iter().for_each(|v| tags.by_value.entry(v).or_default().push(at)),
+            None => tags.untagged.push(at),
         }
-        ("required", _) => wide.node().names("required").all(|name| required.contains(name)),
-        ("properties", Argument::Named(all)) => {
-            let (listed, is_complete) = (narrow.by_name("properties"), lists_all(narrow));
-            all.iter().all(|(name, id)| match listed.get(name.as_str()) {
-                Some(one) => inner(*one, *id),
-                None => is_complete && !required.contains(name.as_str()),
-            })
+    }
+    tags
+}
+
+/// Whether each value of a shape that fits the second subschema surely fits the first.
+fn fitted<'a>(judge: &mut dyn Judge<'a>, own: &Shape<'a>, pair: Pair<'a>, levels: u8) -> bool {
+    let (Some(below), (old, new)) = (levels.checked_sub(1), pair) else { return false };
+    if !judge.read(old.node().bytes + new.node().bytes)
+        || own.is_empty()
+        || old.part == Part::Anything
+        || own.views().chain([new]).any(|one| judge.is_same((old, one)))
+    {
+        return true;
+    }
+    let keywords = old.node().keywords.iter().chain(&new.node().keywords);
+    let keywords = BTreeSet::from_iter(keywords.map(|one| one.0).filter(|one| is_constraint(one)));
+    let holds = |keyword| {
+        let inner = paired(pair, keyword, &mut |one| judge.likeness(one));
+        match (keyword, inner) {
+            ("properties", _) => properties_fitted(judge, own, pair, below),
+            ("required", _) => {
+                let still = HashSet::<&str>::from_iter(new.node().names(keyword));
+                old.node()
+                    .names(keyword)
+                    .all(|one| still.contains(one) || own.required.contains(one))
+            }
+            (_, None) => false,
+            ("allOf" | "anyOf" | "$ref", Some(inner)) => {
+                inner.into_iter().all(|pair| fitted(judge, own, pair, below))
+            }
+            (_, Some(inner)) => inner.into_iter().all(|pair| judge.is_same(pair)),
         }
-        ("additionalProperties", Argument::One(id)) => {
-            let listed = wide.by_name("properties");
-            let names = own.named("properties").iter().map(|(name, _)| name.as_str());
-            let mut names = names.chain(own.names("required"));
-            wide.at(*id).part == Part::Anything
-                || (lists_all(narrow) && names.all(|name| listed.contains_key(name)))
+    };
+    old.part != Part::Nothing && keywords.into_iter().all(holds)
+}
+
+fn properties_fitted<'a>(
+    judge: &mut dyn Judge<'a>,
+    own: &Shape<'a>,
+    (old, new): Pair<'a>,
+    levels: u8,
+) -> bool {
+    let (before, after) = (old.by_name("properties"), new.by_name("properties"));
+    BTreeSet::from_iter(before.keys().chain(after.keys())).into_iter().all(|name| {
+        let values = own.property(judge, name);
+        let (Some(before), Some(after)) = (before.get(name), after.get(name)) else {
+            return values.is_empty();
+        };
+        fitted(judge, &values, (old.at(*before), new.at(*after)), levels) || {
+            let taken = Shape::any(false).and(judge, new.at(*after));
+            values.is_apart(judge, &taken, levels)
         }
-        ("items", Argument::One(id)) => own.items().all.is_some_and(|one| inner(one, *id)),
-        ("anyOf" | "oneOf", Argument::List(ids)) => {
-            let branches = own.list(keyword);
-            branches.len() == ids.len() && branches.iter().zip(ids).all(|(a, b)| inner(*a, *b))
-        }
-        (_, Argument::Value(value)) => own.value(keyword) == Some(value),
-        _ => false,
     })
-}
-
-fn constants(node: &Node) -> &[Json] {
-    let members = || node.value("enum").and_then(Json::as_array).unwrap_or_default();
-    node.value("const").map_or_else(members, std::slice::from_ref)
-}
-
-/// Whether the first node has only types of the second, or a constant of one of them.
-fn has_types(narrow: &Node, wide: &Node) -> bool {
-    let is_allowed = |name: &str| {
-        wide.names("type").any(|one| one == name || (name, one) == ("integer", "number"))
-    };
-    let type_of = |value: &Json| match value {
-        Json::Null => "null",
-        Json::Bool(_) => "boolean",
-        Json::Number(digits) if digits.contains(['.', 'e', 'E']) => "number",
-        Json::Number(_) => "integer",
-        Json::String(_) => "string",
-        Json::Array(_) => "array",
-        Json::Object(_) => "object",
-    };
-    (narrow.has("type") && narrow.names("type").all(is_allowed))
-        || constants(narrow).iter().map(type_of).any(is_allowed)
-}
-
-/// Whether `properties` and `required` name all the properties that a subschema expects.
-fn lists_all(view: View<'_>) -> bool {
-    let others = view.node().one("additionalProperties").map(|id| view.at(id).part);
-    matches!(others, None | Some(Part::Anything | Part::Nothing))
-        && !UNLISTED.iter().any(|keyword| view.node().has(keyword))
-        && in_place(view.graph, view.id).next().is_none()
 }

@@ -25,7 +25,7 @@ const NUMBER_BOUNDS: [Bound; 4] = [
     ("exclusiveMinimum", "EXCLUSIVE_MINIMUM_ADDED", "EXCLUSIVE_MINIMUM_INCREASED"),
 ];
 
-fn number<'a>(view: View<'a>, keyword: &str) -> Option<&'a str> {
+pub(super) fn number<'a>(view: View<'a>, keyword: &str) -> Option<&'a str> {
     let node = view.node();
     // In draft 4, a flag makes the other bound exclusive.
     let is_flag = node.value(keyword) == Some(&Json::Bool(true));

@@ -130,7 +130,7 @@ const CHANGED: &str = r"
 {'properties':{'a':{'default':1}}} | {'properties':{'a':{'default':1}},'required':['a']}
 {'properties':{'a':false},'additionalProperties':false} | {'additionalProperties':false}
 {'multipleOf':0.5} | {'multipleOf':0.50}
-{'allOf':[{'type':'null'}]} | {'oneOf':[{'type':'null'},{'type':'null'}]}
+{'allOf':[{'type':'null'}]} | {'oneOf':[{'type':'null'},{'type':'string'}]}
 {'type':'string','connect.type':'bytes'} | {'type':'number','connect.type':'bytes'}
 {'oneOf':[{'$ref':'#'},{'type':'null'}]} | {'oneOf':[{'type':'null'},{'$ref':'#'}]}
 {'type':'string'} | {'type':'integer'} | TYPE_CHANGED #/
@@ -173,16 +173,34 @@ const CHANGED: &str = r"
   {'properties':{'a':{},'b':{}},'additionalProperties':false}]} | ONE_OF_BRANCHES_OVERLAP #/oneOf
 {'oneOf':[{'properties':{'a':{}},'additionalProperties':false}]}
   | {'oneOf':[{'properties':{'a':{}},'additionalProperties':false},
-  {'properties':{'b':{}},'additionalProperties':false}]}
+  {'properties':{'b':{}},'additionalProperties':false}]} | ONE_OF_BRANCHES_OVERLAP #/oneOf
 {'oneOf':[{'required':['a']}]} | {'oneOf':[{'required':['a']},{'required':['b']}]}
 {'oneOf':[{'properties':{'k':{'const':1},'n':{'$ref':'#'}}}]}
   | {'oneOf':[{'properties':{'k':{'const':1},'n':{'$ref':'#'}}},
-  {'properties':{'n':{'$ref':'#'},'k':{'const':2}}}]}
+  {'properties':{'n':{'$ref':'#'},'k':{'const':2}},'required':['k']}]}
 {'oneOf':[{'allOf':[{'properties':{'k':{'const':1}},'required':['k']}]}]}
   | {'oneOf':[{'allOf':[{'properties':{'k':{'const':1}},'required':['k']}]},
   {'properties':{'k':{'const':2}}}]}
 {'oneOf':[{'type':'integer'},{'type':'number'}]}
   | {'oneOf':[{'type':'integer'},{'type':'number','title':'a'},{'type':'null'}]}
+// What stands beside the oneOf describes the records too.
+{'properties':{'b':{'type':'null'}},'oneOf':[{'required':['a']}]}
+  | {'properties':{'b':{'type':'null'}},'oneOf':[{'required':['a']},{'required':['b']}]}
+  | COMBINED_TYPE_SUBSCHEMAS_CHANGED #/ | ONE_OF_BRANCHES_OVERLAP #/allOf/0/oneOf
+{'required':['k'],'oneOf':[{'properties':{'k':{'const':1}}}]}
+  | {'required':['k'],'oneOf':[{'properties':{'k':{'const':1}}},{'properties':{'k':{'const':2}}}]}
+// Branches that overlap may change where that takes no further record of another.
+{'oneOf':[{'properties':{'a':{}},'additionalProperties':false},
+  {'properties':{'b':{}},'additionalProperties':false}]}
+  | {'oneOf':[{'properties':{'a':{},'c':{}},'additionalProperties':false},
+  {'properties':{'b':{},'c':{}},'additionalProperties':false}]}
+{'oneOf':[{'properties':{'a':{}},'additionalProperties':false},
+  {'properties':{'b':{}},'additionalProperties':false}]}
+  | {'oneOf':[{'properties':{'a':{}},'additionalProperties':false},
+  {'properties':{'b':{},'a':{}},'additionalProperties':false}]} | ONE_OF_BRANCHES_OVERLAP #/oneOf
+{'oneOf':[{'type':'integer','maximum':5},{'type':'integer','minimum':5}]}
+  | {'oneOf':[{'type':'integer','maximum':5},{'type':'integer','minimum':0}]}
+  | ONE_OF_BRANCHES_OVERLAP #/oneOf
 // `b` seems compatible while `a` is being judged, and is not.
 {'properties':{'x':{'$ref':'#/a'},'y':{'$ref':'#/b'}},
   'a':{'items':{'$ref':'#/b'},'maxItems':2},'b':{'items':{'$ref':'#/a'}}}
@@ -190,6 +208,77 @@ const CHANGED: &str = r"
   'a':{'items':{'$ref':'#/b'},'maxItems':1},'b':{'items':{'$ref':'#/a'}}}
   | MAX_ITEMS_DECREASED #/properties/y/items/maxItems
 ";
+
+/// The branches of an old `oneOf`, those that are added to them, and the verdict.
+const ADDED_BRANCHES: &str = r"
+{'type':'null'} | {'type':'null'} | overlap
+{'type':'null'} | {'required':['a']} | overlap
+{'type':'integer','maximum':10} | {'type':'integer','minimum':10} | overlap
+{'type':'integer','maximum':10} | {'type':'number','exclusiveMinimum':10} | apart
+{'type':'integer','multipleOf':2} | {'type':'integer','multipleOf':3} | overlap
+{'type':'integer','minimum':0} | {'enum':[-1,0.5,'a']} | apart
+{'type':'integer','minimum':0} | {'enum':[-1,7]} | overlap
+{'type':'string','pattern':'^a'} | {'type':'string','pattern':'b$'} | overlap
+{'type':'string','pattern':'^a'} | {'const':'b'} | apart
+{'type':'string','pattern':'^a'} | {'const':'ab'} | overlap
+{'type':'string','maxLength':2} | {'type':'string','minLength':3} | apart
+{'type':['string','null'],'maxLength':2} | {'type':['string','null'],'minLength':3} | overlap
+{'type':'array','items':{'type':'null'}} | {'type':'array','items':{'type':'string'}} | overlap
+{'type':'array','items':{'type':'null'}} | {'items':{'type':'string'},'minItems':1} | apart
+{'anyOf':[{'const':1},{'type':'null'}]} | {'anyOf':[{'const':2},{'type':'string'}]} | apart
+{'anyOf':[{'const':1},{'type':'null'}]} | {'anyOf':[{'type':'null'},{'type':'string'}]} | overlap
+// Events
+{'properties':{'id':{},'a':{}},'required':['id','a']} | {'required':['id','b']} | apart
+{'properties':{'a':{},'b':{}},'required':['a']} | {'required':['b']} | overlap
+{'allOf':[{'required':['a']},{'properties':{'b':{}}}]} | {'required':['b']} | overlap
+{'allOf':[{'required':['a']},{'properties':{'c':{}}}]} | {'required':['b']} | apart
+{'required':['a'],'additionalProperties':{'type':'null'}} | {'required':['b']} | overlap
+{'type':'object'} | {'required':['b']} | overlap
+{'required':['a']} | {'properties':{'b':{}},'additionalProperties':false} | apart
+{'properties':{'k':{'const':1}}} | {'properties':{'k':{'const':2}}} | overlap
+{'properties':{'k':{'const':1,'default':1}}} | {'properties':{'k':{'const':2}}} | apart
+{'properties':{'h':{'properties':{'k':{'const':1}},'required':['k']}},'required':['h']}
+  | {'properties':{'h':{'properties':{'k':{'const':2}}}}} | apart
+";
+
+/// A schema whose `$dynamicRef` gets its target from the resource `a`, not from the top.
+const DYNAMIC: &str = "{@2020,'$ref':'a','$defs':{
+    'a':{'$id':'a','$ref':'b','$defs':{'t':{'$dynamicAnchor':'t','type':'TYPE'}}},
+    'b':{'$id':'b','$dynamicRef':'#t','$defs':{'t':{'$dynamicAnchor':'t'}}}}}";
+
+#[test]
+fn a_new_branch_must_be_apart_from_the_old_ones() {
+    let many = String::from_iter((0..120).map(|number| format!(",{{'const':'#{number}'}}")));
+    let more = many.replace('#', "+");
+    let wide = [format!("{{'const':1}}{many}"), format!("{{'const':1.0}}{more}"), "overlap".into()];
+    for row in rows(ADDED_BRANCHES).into_iter().chain([wide.to_vec()]) {
+        let old = schema(&format!("{{'oneOf':[{}]}}", row[0]));
+        let new = schema(&format!("{{'oneOf':[{},{}]}}", row[0], row[1]));
+        let expected = (row[2] == "overlap").then_some("ONE_OF_BRANCHES_OVERLAP #/oneOf");
+        assert_eq!(faults(&*old, &*new), expected.as_slice(), "{row:?}");
+        assert_eq!(faults(&*new, &*new), [""; 0], "{row:?}");
+    }
+}
+
+#[test]
+fn a_change_at_any_depth_of_a_branch_counts() {
+    let deep = |core: &str| "{'items':".repeat(9) + core + &"}".repeat(9);
+    let with = |core| schema(&format!("{{'oneOf':[{},{}]}}", deep("{'const':1}"), deep(core)));
+    let found = faults(&*with("{'enum':[2]}"), &*with("{'enum':[1,2]}"));
+    assert_eq!(found, ["ONE_OF_BRANCHES_OVERLAP #/oneOf"]);
+}
+
+#[test]
+fn a_schema_with_an_unbound_dynamic_reference_may_not_change() {
+    let (old, new) = (DYNAMIC.replace("TYPE", "null"), DYNAMIC.replace("TYPE", "string"));
+    let refused = ["DYNAMIC_REFERENCE_CHANGED #/"];
+    for (writer, reader) in [(&*old, &*new), ("{}", &old)] {
+        assert_eq!(faults(&*schema(writer), &*schema(reader)), refused, "{writer} {reader}");
+    }
+    let with = |text| parse_with("{@2020,'$ref':'n'}", &[("n", text)]).expect(text);
+    assert_eq!(faults(&*with(&old), &*with(&new)), refused);
+    assert_eq!(faults(&*schema(&old), &*schema(&schema(&old).normalized())), [""; 0]);
+}
 
 #[test]
 fn a_schema_may_widen_and_may_not_narrow() {

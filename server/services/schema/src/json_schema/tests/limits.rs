@@ -106,7 +106,8 @@ fn the_members_of_a_wide_union_may_move() {
             let kind = index * stride % 500;
             let others = (0..12).map(|field| format!(",'f{field}':{{'type':'string'}}"));
             let others = Vec::from_iter(others).concat();
-            format!("{{'properties':{{'kind':{{'const':{kind}}},'id':{{'type':'{id}'}}{others}}}}}")
+            let all = format!("'kind':{{'const':{kind}}},'id':{{'type':'{id}'}}{others}");
+            format!("{{'properties':{{{all}}},'required':['kind']}}")
         }));
         schema(&format!("{{'oneOf':[{}]}}", members.join(",")))
     };
