@@ -69,6 +69,16 @@ def test_a_file_is_found_by_text_and_descriptor(site, cases):
                 expect(found.get("version", found), 1, f"the {form} at {path}")
 
 
+def test_a_descriptor_is_stored_and_served_with_its_custom_options(site, cases):
+    for case in cases:
+        name = case["name"]
+        id = post(site, f"{name}-compiled/versions", case["descriptor"], RULES).ok()["id"]
+        for query in ("", "?format=serialized"):
+            served = site.plain.registry.get(f"/schemas/ids/{id}{query}").ok()["schema"]
+            # Without its options, the schema would find the later version.
+            expect(post(site, f"{name}-value", served, RULES).ok()["version"], 1, name + query)
+
+
 @pytest.mark.parametrize("language", ["js", "go"])
 def test_go_and_javascript_find_custom_options(site, oracle, cases, language):
     install("serializers")
@@ -137,7 +147,7 @@ def test_a_nested_message_after_a_map_keeps_its_type(site, oracle):
 
 
 def test_a_descriptor_finds_what_has_lost_its_options(site, oracle):
-    """A compiler drops options of source retention, and the registry those of a descriptor."""
+    """A compiler drops options of source retention, and Confluent's registry all custom ones."""
     text = """syntax = "proto3"; import "google/protobuf/descriptor.proto";
         extend google.protobuf.FieldOptions {
           bool personal = 50011; bool hint = 50012 [retention = RETENTION_SOURCE];

@@ -292,6 +292,30 @@ fn a_protobuf_descriptor_finds_the_version_of_its_text() {
 }
 
 #[test]
+fn a_protobuf_descriptor_with_other_options_finds_a_version_and_registers_its_own() {
+    let mut node = Node::default();
+    let protobuf = |text| Draft { format: Format::Protobuf, text, ..Draft::default() };
+    let text = |options: &str| {
+        format!(
+            "syntax = 'proto3'; import 'google/protobuf/descriptor.proto';
+             message A {{ bool a = 1 {options}; }}
+             extend google.protobuf.FieldOptions {{ int32 rank = 5000; }}"
+        )
+    };
+    node.register("s", &protobuf(text(""))).expect("a schema");
+    for (options, found, registered) in
+        [("[(rank) = 1]", 1, 2), ("[(rank) = 2]", 1, 3), ("[(rank) = 1]", 2, 2), ("", 1, 1)]
+    {
+        let schema = corelog_schema::parse(Format::Protobuf, &text(options), &[]).expect(options);
+        let descriptor = protobuf(schema.formatted("serialized").expect("base64"));
+        assert_eq!(look_up(&node, "s", &descriptor, false), Some(found), "{options}");
+        for draft in [descriptor, protobuf(text(options))] {
+            assert_eq!(node.register("s", &draft), Ok((registered, registered)), "{options}");
+        }
+    }
+}
+
+#[test]
 fn reserved_names_stay_reserved() {
     let mut node = Node::default();
     let reserving = |fields, names| with_property(avro(fields), "confluent:reserved", names);

@@ -1,6 +1,5 @@
 //! The options of a descriptor, as a text would have them.
 
-use prost::Message;
 use prost_reflect::{DescriptorPool, DynamicMessage, Kind, ReflectMessage, Value};
 
 use super::cost::Cost;
@@ -32,11 +31,13 @@ pub(super) struct Options<'a> {
     cost: Cost,
     /// Of the names and the indentation that the options will have as text.
     bytes: usize,
+    /// The number of the first option that nothing defines.
+    pub(super) undefined: Option<u32>,
 }
 
 impl<'a> Options<'a> {
     pub(super) fn new(custom: Option<&'a DescriptorPool>) -> Options<'a> {
-        Options { custom, cost: Cost::default(), bytes: 0 }
+        Options { custom, cost: Cost::default(), bytes: 0, undefined: None }
     }
 
     pub(super) fn read(&mut self, options: &DynamicMessage) -> Result<Vec<Assignment>> {
@@ -51,18 +52,28 @@ impl<'a> Options<'a> {
         });
         let empty = Literal::Message(Vec::new());
         all.extend(self.extensions(options)?.into_iter().filter(|one| one.value != empty));
-        let standard = options.descriptor();
-        if let Some(kind) =
-            self.custom.and_then(|pool| pool.get_message_by_name(standard.full_name()))
-        {
-            let mut bytes = Vec::new();
-            options.unknown_fields().for_each(|field| field.encode(&mut bytes));
-            self.cost.add_encoded(&kind, &bytes, 0)?;
-            let mut custom = DynamicMessage::new(kind);
-            custom.merge(&bytes[..]).map_err(|error| invalid(error.to_string()))?;
-            all.extend(self.extensions(&custom)?);
+        let custom = self.custom(options)?;
+        if let Some(custom) = &custom {
+            all.extend(self.extensions(custom)?);
         }
+        let undefined = custom.as_ref().unwrap_or(options).unknown_fields().next();
+        self.undefined = self.undefined.or(undefined.map(|field| field.number()));
         Ok(edition::flatten(all))
+    }
+
+    /// The unknown fields of a built-in message, read by the file's own definitions.
+    fn custom(&mut self, message: &DynamicMessage) -> Result<Option<DynamicMessage>> {
+        let standard = message.descriptor();
+        let pool = self.custom.filter(|pool| *pool != standard.parent_pool());
+        let Some(kind) = pool.and_then(|pool| pool.get_message_by_name(standard.full_name()))
+        else {
+            return Ok(None);
+        };
+        let mut bytes = Vec::new();
+        message.unknown_fields().for_each(|field| field.encode(&mut bytes));
+        self.cost.add_encoded(&kind, &bytes, 0)?;
+        let custom = DynamicMessage::decode(kind, &bytes[..]);
+        custom.map(Some).map_err(|error| invalid(error.to_string()))
     }
 
     fn extensions(&mut self, options: &DynamicMessage) -> Result<Vec<Assignment>> {
@@ -109,7 +120,9 @@ impl<'a> Options<'a> {
             Value::Map(entries) => {
                 let kind =
                     kind.as_message().expect("a map has entries").map_entry_value_field().kind();
-                let all = entries.iter().map(|(key, value)| {
+                let mut entries = Vec::from_iter(entries);
+                entries.sort_unstable_by_key(|(key, _)| *key);
+                let all = entries.into_iter().map(|(key, value)| {
                     let key = self.literal(&key.clone().into(), &kind, depth + 2)?;
                     let value = self.literal(value, &kind, depth + 2)?;
                     Ok(Literal::Message(vec![("key".into(), key), ("value".into(), value)]))
@@ -122,8 +135,10 @@ impl<'a> Options<'a> {
 
     fn message(&mut self, message: &DynamicMessage, depth: usize) -> Result<Literal> {
         let own = message.fields().map(|(one, value)| (one.name().to_owned(), one.kind(), value));
+        let custom = self.custom(message)?;
         let added = message
             .extensions()
+            .chain(custom.iter().flat_map(DynamicMessage::extensions))
             .map(|(one, value)| (one.json_name().to_owned(), one.kind(), value));
         let mut fields = Vec::new();
         for (name, kind, value) in own.chain(added) {

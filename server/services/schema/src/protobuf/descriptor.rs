@@ -10,15 +10,15 @@ use prost_reflect::{
     DescriptorPool, DynamicMessage, Kind, MessageDescriptor, ReflectMessage, Value,
 };
 
-use super::builtin;
 use super::compiled_option::Options;
 use super::cost::Cost;
 use super::limits::invalid;
 use super::normal_option::Scope;
 use super::option::{self, Literal};
 use super::print::{Mode, print};
-use super::source::{self, Edition, Source, VISIBILITIES, child};
+use super::source::{self, Edition, Source, VISIBILITIES, child, full_name};
 use super::token::is_name;
+use super::{builtin, custom_option};
 use crate::schema::SchemaError;
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(
@@ -32,12 +32,12 @@ pub(super) fn is_serialized(text: &str) -> bool {
     !text.trim().is_empty() && !text.starts_with("//") && text.trim().bytes().all(is_digit)
 }
 
-/// The .proto text for a descriptor. As in Confluent, custom options other than its own are lost,
-/// unless `custom` defines them.
+/// The .proto text for a descriptor, with the standard options, Confluent's, and those that
+/// `reader` has definitions for.
 pub(super) fn to_text(
     name: &str,
     serialized: &str,
-    custom: Option<&DescriptorPool>,
+    reader: &mut Options<'_>,
 ) -> Result<String, SchemaError> {
     let neither = |why: String| {
         invalid(format!("{name} is neither .proto text nor a FileDescriptorProto in base64: {why}"))
@@ -72,7 +72,7 @@ pub(super) fn to_text(
         }
     })?;
     let mut source = Source { edition, ..Source::of(file) };
-    read_element(&with_options, &[], &mut source, &mut Options::new(custom))?;
+    read_element(&with_options, &[], &mut source, reader)?;
     Ok(print(&source, Mode::Descriptor, builtin::descriptors()))
 }
 
@@ -117,7 +117,7 @@ fn file_type() -> MessageDescriptor {
     found.expect("the pool has descriptor.proto")
 }
 
-/// Serializes a file whose type names are full, with the standard options and Confluent's.
+/// Serializes a file whose type names are full, with each option that has a definition.
 pub(super) fn serialize(source: &Source, pool: &DescriptorPool) -> String {
     let mut file = source.file.clone();
     (file.name, file.source_code_info) = (Some("default".to_owned()), None);
@@ -138,7 +138,7 @@ pub(super) fn serialize(source: &Source, pool: &DescriptorPool) -> String {
     if let Some(edition) = source.edition {
         out.set_field_by_name("edition", Value::EnumNumber(edition.number));
     }
-    let scope = Scope { pool: builtin::descriptors(), name: file.package() };
+    let scope = Scope { pool, name: file.package() };
     write_element(&mut out, &[], source, &scope);
     BASE64.encode(out.encode_to_vec())
 }
@@ -149,15 +149,14 @@ fn write_element(element: &mut DynamicMessage, path: &[i32], source: &Source, sc
     {
         element.set_field_by_name("visibility", Value::EnumNumber(at as i32 + 1));
     }
+    let is_message = element.descriptor().name() == "DescriptorProto";
+    let own = element.get_field_by_name("name").filter(|_| is_message);
+    let name = own.and_then(|own| Some(full_name(scope.name, own.as_str()?)));
+    let scope = &Scope { pool: scope.pool, name: name.as_deref().unwrap_or(scope.name) };
     for assignment in source.options(path) {
         let Some(Value::Message(options)) = element.get_field_by_name_mut("options") else { break };
-        let extension = assignment.extension().and_then(|name| scope.extension(name));
-        if let Some(known) =
-            extension.filter(|one| one.containing_message() == options.descriptor())
-        {
-            assign(options.get_extension_mut(&known), &known.kind(), assignment.outer_value());
-        } else if assignment.name[0] != "uninterpreted_option" {
-            assign_field(options, &assignment.name[0], assignment.outer_value());
+        if assignment.name[0] != "uninterpreted_option" {
+            assign_field(options, &assignment.name[0], assignment.outer_value(), scope);
         }
     }
     for (field, value) in element.fields_mut() {
@@ -175,26 +174,48 @@ fn write_element(element: &mut DynamicMessage, path: &[i32], source: &Source, sc
 }
 
 /// Does nothing if the field does not exist or has another type.
-fn assign_field(message: &mut DynamicMessage, name: &str, literal: Literal) {
-    if let Some(field) = message.descriptor().get_field_by_name(name) {
+fn assign_field(message: &mut DynamicMessage, name: &str, literal: Literal, scope: &Scope<'_>) {
+    let extension = name.strip_prefix(['(', '[']).and_then(|name| name.strip_suffix([')', ']']));
+    if let Some(name) = extension {
+        assign_extension(message, name, literal, scope);
+    } else if let Some(field) = message.descriptor().get_field_by_name(name) {
         let was_set = message.has_field(&field);
-        if !assign(message.get_field_mut(&field), &field.kind(), literal) && !was_set {
+        if !assign(message.get_field_mut(&field), &field.kind(), literal, scope) && !was_set {
             message.clear_field(&field);
         }
     }
 }
 
+/// Confluent's options are built in. The others become unknown fields of a built-in message.
+fn assign_extension(message: &mut DynamicMessage, name: &str, literal: Literal, scope: &Scope<'_>) {
+    let kind = message.descriptor();
+    let built_in = Scope { pool: builtin::descriptors(), name: scope.name }.extension(name);
+    if let Some(known) = built_in.filter(|one| one.containing_message() == kind) {
+        assign(message.get_extension_mut(&known), &known.kind(), literal, scope);
+    } else if let Some(custom) = scope.extension(name)
+        && custom.containing_message().full_name() == kind.full_name()
+        && kind.get_field(custom.number()).is_none()
+        && kind.get_extension(custom.number()).is_none()
+        && let Some(bytes) = custom_option::compile(&custom, literal, scope)
+    {
+        // This fails only for groups that are nested too deeply for any reader.
+        let _ = message.merge(&bytes[..]);
+    }
+}
+
 /// Merges a literal into a value, and returns whether their types agree.
-fn assign(value: &mut Value, kind: &Kind, literal: Literal) -> bool {
+fn assign(value: &mut Value, kind: &Kind, literal: Literal, scope: &Scope<'_>) -> bool {
     match (value, literal) {
         (Value::List(list), literal) => {
             list.extend(literal.into_elements().into_iter().filter_map(|literal| {
                 let mut element = Value::default_value(kind);
-                assign(&mut element, kind, literal).then_some(element)
+                assign(&mut element, kind, literal, scope).then_some(element)
             }));
         }
         (Value::Message(message), Literal::Message(fields)) => {
-            fields.into_iter().for_each(|(name, literal)| assign_field(message, &name, literal));
+            for (name, literal) in fields {
+                assign_field(message, &name, literal, scope);
+            }
         }
         (Value::String(text), Literal::Text(bytes)) => {
             *text = String::from_utf8_lossy(&bytes).into_owned();

@@ -9,6 +9,7 @@ use prost_reflect::prost_types::{
 };
 use prost_reflect::{DescriptorError, DescriptorPool, FileDescriptor, MessageDescriptor};
 
+use super::compiled_option::Options;
 use super::limits::{self, DEFINITIONS, LOCATIONS, NAME_BYTES, PACKAGE_PARTS, RANGES, invalid};
 use super::lower::{MARK, enum_number, lower, written};
 use super::parser::parse;
@@ -22,14 +23,37 @@ use crate::schema::{Reference, SchemaError};
 /// The name of the schema's own file in the pool and in errors.
 pub(super) const ROOT: &str = "<schema>";
 
-/// A schema in either form as .proto text.
+/// A schema in either form as .proto text, without the custom options of a descriptor.
 pub(super) fn text_of<'a>(name: &str, schema: &'a str) -> Result<Cow<'a, str>, SchemaError> {
     if !descriptor::is_serialized(schema) {
         return Ok(Cow::Borrowed(schema));
     }
-    let text = descriptor::to_text(name, schema, None)?;
+    let text = descriptor::to_text(name, schema, &mut Options::new(None))?;
     limits::check(text.len(), SCHEMA_BYTES, "bytes in the text of a descriptor")?;
     Ok(Cow::Owned(text))
+}
+
+/// The text of a descriptor with its custom options, which its linked form defines.
+pub(super) fn text_with_options(
+    descriptor: &str,
+    source: &Source,
+    pool: &DescriptorPool,
+) -> Result<String, SchemaError> {
+    let mut reader = Options::new(Some(pool));
+    let text = descriptor::to_text(ROOT, descriptor, &mut reader)?;
+    limits::check(text.len(), SCHEMA_BYTES, "bytes in the text of a descriptor")?;
+    // Clients send no references for these.
+    let is_known = |path: &str| {
+        ["google/protobuf/", "google/type/", "confluent/"].iter().any(|one| path.starts_with(one))
+    };
+    let mut imports = source.file.dependency.iter().filter(|path| !is_known(path));
+    match (reader.undefined, imports.find(|path| pool.get_file_by_name(path).is_none())) {
+        (Some(number), Some(import)) => Err(invalid(format!(
+            "the descriptor has the option number {number}, which would be lost without its \
+             definition; add a reference named \"{import}\" for the import of that name"
+        ))),
+        _ => Ok(text),
+    }
 }
 
 pub(super) struct Linked {

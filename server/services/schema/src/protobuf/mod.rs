@@ -9,6 +9,7 @@ mod columns;
 mod compatibility;
 mod compiled_option;
 mod cost;
+mod custom_option;
 mod descriptor;
 mod edition;
 mod index;
@@ -49,15 +50,26 @@ pub(crate) fn parse(
     schema: &str,
     references: &[Reference<'_>],
 ) -> Result<Arc<dyn Schema>, SchemaError> {
-    let text = link::text_of(link::ROOT, schema)?.into_owned();
+    let mut text = link::text_of(link::ROOT, schema)?.into_owned();
     let mut source = parser::parse(link::ROOT, &text)?;
-    let Linked { file, fault, ambiguity } = link::link(&source, references)?;
+    let Linked { file, mut fault, ambiguity } = link::link(&source, references)?;
+    let (is_descriptor, mut plain) = (descriptor::is_serialized(schema), None);
+    if is_descriptor {
+        let whole = link::text_with_options(schema, &source, file.parent_pool());
+        match whole.and_then(|whole| Ok((parser::parse(link::ROOT, &whole)?, whole))) {
+            Ok((parsed, whole)) if whole != text => {
+                (source, plain) = (parsed, Some(std::mem::replace(&mut text, whole)));
+            }
+            Ok(_) => {}
+            // A lookup must still find what was stored for this descriptor.
+            Err(error) => fault = fault.or(Some(error)),
+        }
+    }
     let canonical = print(&source, Mode::Canonical, file.parent_pool());
     limits::check(canonical.len(), SCHEMA_BYTES, "bytes in a schema's canonical text")?;
     link::qualify(&mut source.file, &file)?;
     let fault = fault.or_else(|| link::check_defaults(&mut source.file, file.parent_pool()).err());
-    let descriptor = descriptor::is_serialized(schema).then(|| schema.to_owned());
-    let counts_entries = descriptor.is_some() && lacks_json_names(&source.file.message_type);
+    let counts_entries = is_descriptor && lacks_json_names(&source.file.message_type);
     let (typed, undeclared) = match exported_file(&source, &file) {
         Some(exported) => (exported.clone(), map_entries(&exported)),
         None => (file.clone(), undeclared(source)?),
@@ -68,7 +80,8 @@ pub(crate) fn parse(
     let (identity, serialized) = Default::default();
     Ok(Arc::new(Protobuf {
         text,
-        descriptor,
+        is_descriptor,
+        plain,
         counts_entries,
         canonical,
         identity,
@@ -118,8 +131,9 @@ fn undeclared(mut source: Source) -> Result<HashSet<String>, SchemaError> {
 
 struct Protobuf {
     text: String,
-    /// What the text was printed from, with the custom options that the text lacks.
-    descriptor: Option<String>,
+    is_descriptor: bool,
+    /// For a descriptor with custom options, the text without them, as Confluent stores it.
+    plain: Option<String>,
     /// Whether the sender counts map entries in message indexes even if it asks to normalize.
     counts_entries: bool,
     canonical: String,

@@ -6,7 +6,7 @@ use super::option::Assignment;
 use super::print::{Mode, print};
 use super::source::{Source, full_name};
 use super::token::Tokens;
-use super::{Protobuf, descriptor, edition, parser};
+use super::{Protobuf, edition, parser};
 use crate::schema::{Likeness, Schema};
 
 /// Prefixes that keep a stored file's aliases apart from any identity.
@@ -24,9 +24,9 @@ const MISLEADING: &str = "the request has a map's entry before a nested message,
 enum Options {
     /// Those that would be stored.
     Stored,
-    /// Also the custom options of a descriptor.
-    Compiled,
-    /// Only those that each descriptor has. Registering a descriptor would store no others.
+    /// Those that Confluent's registry stores of a descriptor.
+    Plain,
+    /// Only those that each descriptor has.
     Bare,
 }
 
@@ -59,9 +59,9 @@ pub(super) fn fallbacks(
         Shift::Evident => Some(Likeness::Usable),
         Shift::Misleading => Some(Likeness::Unusable(MISLEADING)),
     };
-    let all: &[Options] = match schema.descriptor {
-        Some(_) => &[Options::Stored, Options::Compiled, Options::Bare],
-        None => &[Options::Stored],
+    let all: &[Options] = match schema.is_descriptor {
+        true => &[Options::Stored, Options::Plain, Options::Bare],
+        false => &[Options::Stored],
     };
     let kinds = [(false, Likeness::Same)].into_iter().chain(unshifted.map(|one| (true, one)));
     let cases = kinds.flat_map(move |kind| all.iter().map(move |options| (kind, *options)));
@@ -74,9 +74,12 @@ pub(super) fn fallbacks(
         let text = |mode| [prefix, &print(&source, mode, schema.file.parent_pool())].concat();
         let (sorted, mut found) = (text(Mode::SortedIdentity), Vec::new());
         // Confluent's registry and earlier releases have stored this for the very same request.
-        if is_normalized && options == Options::Stored && likeness != Likeness::Same {
+        if is_normalized && options != Options::Bare && likeness != Likeness::Same {
             found.push((Likeness::Usable, sorted.clone()));
         }
+        // A registration that took a version with other options would lose its own.
+        let loses_options = options != Options::Stored && schema.plain.is_some();
+        let likeness = if loses_options { likeness.max(Likeness::Usable) } else { likeness };
         if hides_entries || options != Options::Stored {
             found.push((likeness, text(Mode::Identity)));
         }
@@ -136,12 +139,10 @@ fn rounded(identity: &str) -> Option<String> {
     Some(out + &identity[done..]).filter(|text| text != identity)
 }
 
-/// `None` if a descriptor has no custom options that can be read.
+/// `None` for the plain text of a descriptor without custom options.
 fn source(schema: &Protobuf, options: Options) -> Option<Source> {
-    if options == Options::Compiled {
-        let custom = Some(schema.file.parent_pool());
-        let text = descriptor::to_text(ROOT, schema.descriptor.as_ref()?, custom).ok();
-        let mut source = parser::parse(ROOT, &text.filter(|text| *text != schema.text)?).ok()?;
+    if options == Options::Plain {
+        let mut source = parser::parse(ROOT, schema.plain.as_ref()?).ok()?;
         return link::qualify(&mut source.file, &schema.file).ok().map(|()| source);
     }
     let mut source = schema.qualified();

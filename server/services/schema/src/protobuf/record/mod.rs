@@ -5,7 +5,7 @@
 
 mod decode;
 mod encode;
-mod scalar;
+pub(super) mod scalar;
 
 use prost_reflect::{FieldDescriptor, MessageDescriptor};
 

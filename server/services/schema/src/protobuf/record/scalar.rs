@@ -10,7 +10,7 @@ use crate::json::Json;
 use crate::protobuf::lower;
 
 /// Appends a value without its key and its length. `None` if the type has no such value.
-pub(super) fn write(json: &Json, kind: &Kind, out: &mut Vec<u8>) -> Option<()> {
+pub(in crate::protobuf) fn write(json: &Json, kind: &Kind, out: &mut Vec<u8>) -> Option<()> {
     let zigzag = |number: i64| ((number << 1) ^ (number >> 63)) as u64;
     match (kind, json) {
         (Kind::Bool, Json::Bool(value)) => out.push(u8::from(*value)),

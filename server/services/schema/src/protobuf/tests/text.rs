@@ -228,6 +228,51 @@ fn a_serialized_descriptor_has_full_names_and_only_imports_that_exist() {
     assert_eq!(Vec::from_iter(types), [("TYPE_MESSAGE", ".p.A.MEntry"), ("TYPE_ENUM", ".p.E")]);
 }
 
+const RULES: &str = "syntax = 'proto2'; package r; import 'google/protobuf/descriptor.proto';
+    message Rule {
+      enum Level { LOW = 0; HIGH = 1; }
+      optional float ratio = 1; optional sint64 least = 2; repeated string tags = 3;
+      optional Level level = 4; map<string, fixed32> limits = 5; optional bytes salt = 6;
+      optional group Part = 7 { optional double most = 1; }
+      extensions 100;
+    }
+    extend Rule { optional uint64 added = 100; }
+    extend google.protobuf.FieldOptions {
+      optional bool personal = 5001; optional Rule rule = 5002;
+    }
+    extend google.protobuf.FeatureSet { optional Rule feature = 9995; }";
+
+#[test]
+fn a_descriptor_keeps_its_custom_options() {
+    let with_rules = |text: &str| try_parse(text, &[("r.proto", RULES)]).expect(text);
+    let file = |options: &str| {
+        format!("edition = '2023'; import 'r.proto'; message A {{ bool a = 1 [{options}]; }}")
+    };
+    for (options, stored) in [
+        ("(r.personal) = true", "[(r.personal) = true]"),
+        ("(r.rule).least = -0x10, (r.rule).level = HIGH", "least: -16,\n    level: HIGH"),
+        ("(r.rule) = { ratio: 0.1, tags: ['a', 'b'], salt: '\\377' }", "ratio: 0.1,"),
+        (
+            "(r.rule).limits = [{ key: 'b', value: 1 }, { key: 'a', value: 2 }]",
+            "[\n      {\n        key: \"a\"",
+        ),
+        ("(r.rule) = { part { most: -inf } [r.added]: 7 }", "[r.added]: 7"),
+        ("features.(r.feature) = { least: 1 }", "features.(r.feature) = {"),
+    ] {
+        let text = with_rules(&file(options));
+        let descriptor = with_rules(&serialized(&*text));
+        assert!(descriptor.canonical().contains(stored), "{}", descriptor.canonical());
+        assert_eq!(with_rules(&descriptor.canonical()).identity(), text.identity());
+        assert_eq!(descriptor.validate_new(), Ok(()));
+    }
+    let unreferenced = parse(UNREFERENCED).validate_new().expect_err("a lost option").to_string();
+    assert!(unreferenced.contains("number 5001") && unreferenced.contains("\"r.proto\""));
+    assert!(with_rules(UNREFERENCED).canonical().contains("[(r.personal) = true]"));
+}
+
+/// A descriptor that imports `r.proto`, and sets `(r.personal)` on a field.
+const UNREFERENCED: &str = "GgdyLnByb3RvIhQKAUESDwoBYRgBIAEoCEIEyLgCAQ==";
+
 #[test]
 fn texts_that_karapace_stored_match() {
     let position = "syntax = \"proto3\";\npackage ferry;\n\n// In degrees.\nmessage Position {\n  \
