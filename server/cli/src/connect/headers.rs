@@ -11,7 +11,7 @@ use super::{Config, value};
 /// In the transformations of these packages, `header` and `headers` have only names.
 const NAMING_PACKAGES: [&str; 2] = ["org.apache.kafka.", "io.debezium."];
 /// A shorter part of a header's value is taken for a common word, such as `Bearer` or `json`.
-pub(super) const SHORTEST_TOKEN: usize = 8;
+const SHORTEST_TOKEN: usize = 8;
 
 /// The only group of each pattern has values. Nothing but its line's end surely ends a value.
 static INSIDE: LazyLock<[Regex; 4]> = LazyLock::new(|| {

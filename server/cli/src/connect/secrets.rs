@@ -51,7 +51,7 @@ static ABOUT_SECRET: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// Secrets inside a text. The only group of each pattern is the secret.
-static INSIDE: LazyLock<[Regex; 6]> = LazyLock::new(|| {
+static INSIDE: LazyLock<[Regex; 7]> = LazyLock::new(|| {
     let name = format!(r"(?i-u:(?:{SECRET_WORDS})[\w.-]*|\bsig|\bpass)");
     let quoted = r#""(?:[^"\\]|\\.)*"|'[^']*'"#;
     [
@@ -61,6 +61,7 @@ static INSIDE: LazyLock<[Regex; 6]> = LazyLock::new(|| {
         regex(&format!(r"{name} *= *({quoted}|\{{[^}}]*\}}|[^&;\s]+)")),
         regex(&format!(r#"{name}(?:["'] *:|: ) *({quoted})"#)),
         regex(r"(?:Bearer|Basic|(?i-u:api-?key|-token): ?) ?([A-Za-z0-9_.~+/=-]{8,})"),
+        regex(r"(?:\b(?:Bearer|Basic) |(?i-u:api-?key|-token): ?)([A-Za-z0-9_.~+/=-]+)"),
         regex(r"(?i-u:cookie): *([^\r\n]+)"),
     ]
 });
@@ -91,8 +92,9 @@ impl Types {
 pub(super) struct Secrets {
     names: BTreeSet<String>,
     values: BTreeSet<String>,
-    /// Short values of headers, such as `1`. Another setting has the same one by chance.
-    words: BTreeSet<String>,
+    /// Short values of headers that are numbers, such as `1`. An address has the same digits by
+    /// chance, and would betray them if they were hidden in it.
+    numbers: BTreeSet<String>,
 }
 
 impl Secrets {
@@ -118,11 +120,11 @@ impl Secrets {
     }
 
     fn add_headers(&mut self, text: &str) {
-        for part in headers::parts(text) {
-            if part.len() >= headers::SHORTEST_TOKEN {
+        for part in headers::parts(text).into_iter().filter(|it| !matches!(*it, "true" | "false")) {
+            if part.len() >= SHORTEST_IN_WORD || !part.bytes().all(|byte| byte.is_ascii_digit()) {
                 self.add(part);
-            } else if !part.trim().is_empty() && self.words.len() <= MOST_SECRETS {
-                self.words.insert(part.to_owned());
+            } else if !part.is_empty() {
+                self.numbers.insert(part.to_owned());
             }
         }
     }
@@ -144,16 +146,22 @@ impl Secrets {
         let hide = |name: &String, value: &str| match PUBLIC.contains(&name.as_str()) {
             true => value.to_owned(),
             false if self.names.contains(name) => HIDDEN.to_owned(),
-            false => self.hide_with(value, &BTreeSet::new()),
+            false => self.hide(value),
         };
         let entries = config.iter();
         entries.map(|(name, it)| (name.clone(), it.as_deref().map(|it| hide(name, it)))).collect()
     }
 
-    /// Hides the secrets in all strings, and the fields that have headers.
+    /// Hides the secrets in all strings and numbers, and the fields that have headers.
     pub(super) fn hide_json(&self, json: &mut Value) {
         match json {
-            Value::String(text) => *text = self.hide_with(text, &BTreeSet::new()),
+            Value::String(text) => *text = self.hide(text),
+            Value::Number(number) => {
+                let text = number.to_string();
+                if self.values.contains(&text) || self.numbers.contains(&text) {
+                    *json = HIDDEN.into();
+                }
+            }
             Value::Array(items) => items.iter_mut().for_each(|item| self.hide_json(item)),
             Value::Object(fields) => {
                 for (name, mut field) in std::mem::take(fields) {
@@ -161,7 +169,7 @@ impl Secrets {
                         true => field = HIDDEN.into(),
                         false => self.hide_json(&mut field),
                     }
-                    fields.insert(self.hide_with(&name, &BTreeSet::new()), field);
+                    fields.insert(self.hide(&name), field);
                 }
             }
             _ => {}
@@ -170,20 +178,17 @@ impl Secrets {
 
     /// Replaces the known secrets, and whatever looks like one.
     pub(super) fn hide(&self, text: &str) -> String {
-        self.hide_with(text, &self.words)
-    }
-
-    fn hide_with(&self, text: &str, words: &BTreeSet<String>) -> String {
-        if self.values.len() + words.len() > MOST_SECRETS {
+        if self.values.len() + self.numbers.len() > MOST_SECRETS {
             return HIDDEN.to_owned();
         }
         let mut is_secret = vec![false; text.len()];
         let is_word = |c: Option<char>| c.is_some_and(char::is_alphanumeric);
-        for secret in self.values.iter().chain(words) {
+        for secret in self.values.iter().chain(&self.numbers) {
             for (start, _) in text.match_indices(secret.as_str()) {
                 let end = start + secret.len();
                 let is_in_word = is_word(text[..start].chars().next_back())
-                    || is_word(text[end..].chars().next());
+                    || is_word(text[end..].chars().next())
+                    || (!self.values.contains(secret) && is_in_number(text, start, end));
                 if secret.len() >= SHORTEST_IN_WORD || !is_in_word {
                     is_secret[start..end].fill(true);
                 }
@@ -201,6 +206,13 @@ impl Secrets {
         }
         shown
     }
+}
+
+/// Whether these digits are a part of a longer number, such as `127.0.0.1:1`.
+fn is_in_number(text: &str, start: usize, end: usize) -> bool {
+    let (before, after) = text.as_bytes().split_at(start);
+    matches!(before, [.., b'0'..=b'9', b'.' | b':'])
+        || matches!(after[end - start..], [b'.' | b':', b'0'..=b'9', ..])
 }
 
 /// The start and the end of each secret that its surroundings give away.
@@ -256,6 +268,8 @@ mod tests {
             ("url", "https://blob/x?sv=1&sig=abc", "https://blob/x?sv=1&sig=[hidden]"),
             ("body", r#"{"apiKey": "a\"b", "n": 1}"#, r#"{"apiKey": [hidden], "n": 1}"#),
             ("request", "with Bearer abcdefgh", "with Bearer [hidden]"),
+            ("request", "with Bearer abc", "with Bearer [hidden]"),
+            ("request", "with apikey:abc", "with apikey:[hidden]"),
             ("request", "X-Api-Key: abcdefgh", "X-Api-Key: [hidden]"),
         ] {
             let (secrets, config) = learnt(&[(name, value)]);
@@ -315,6 +329,19 @@ mod tests {
                 assert!(!shown.contains("zq7"), "{shown}");
                 assert_eq!(secrets.hide(&format!("bad <{secret}>")), "bad <[hidden]>", "{value}");
             }
+        }
+    }
+
+    #[test]
+    fn a_short_header_is_hidden_in_other_settings_and_in_offsets() {
+        for secret in ["zq7-pin", "zq7", "471", "4711"] {
+            let (header, url) = (format!("Tenant: {secret}"), format!("http://a/{secret}/b"));
+            let (secrets, config) = learnt(&[("headers", &header), ("url", &url)]);
+            assert_eq!(secrets.hide_config(&config)["url"].as_deref(), Some("http://a/[hidden]/b"));
+            let own = secret.parse::<u32>().map_or(secret.into(), Value::from);
+            let mut offset = serde_json::json!({ "url": url, "tenant": own, "page": 7, secret: 1 });
+            secrets.hide_json(&mut offset);
+            assert!(!offset.to_string().contains(secret) && offset["page"] == 7, "{offset}");
         }
     }
 
