@@ -110,6 +110,9 @@ pub enum Alone {
     /// This bootstrap server may be another machine, but its name does not resolve. The node must
     /// neither start nor be formatted.
     Unresolved(Address),
+    /// A cluster's founder may have the same settings. If this is one that has lost its disk, the
+    /// other nodes call the controller listeners with these addresses.
+    Listed(Vec<Address>),
 }
 
 /// Kafka's defaults, but no more replicas than `__consumer_offsets` has: a cluster of one or two
@@ -128,7 +131,7 @@ pub(super) fn choose(
     intent: Intent,
     notices: &mut Vec<Notice>,
 ) -> Option<Alone> {
-    let choice = decide(settings, intent);
+    let (choice, called) = (decide(settings, intent), listed(settings));
     let mut added = Vec::new();
     if let Choice::Single(Some(why)) | Choice::Kept(why) = &choice {
         let why = format!("this runs as a single node{why}");
@@ -168,8 +171,25 @@ pub(super) fn choose(
     match choice {
         Choice::Kept(_) => Some(Alone::Kept),
         Choice::Unresolved(server) => Some(Alone::Unresolved(server)),
-        Choice::Cluster | Choice::Single(_) => None,
+        Choice::Cluster => None,
+        Choice::Single(_) => called,
     }
+}
+
+/// For a single node whose settings list a controller. Kafka's samples for a container list a
+/// voter at a loopback address, which no other machine can call, and start empty every time.
+fn listed(settings: &Settings) -> Option<Alone> {
+    let is_sample = cluster::voters(settings).iter().any(|(_, address)| is_loopback(address));
+    let may_be_called = roles::has(settings, "controller")
+        && roles::lists_controllers(settings)
+        && settings.origin(CLAMP) != Origin::Dev
+        && !is_sample;
+    let addresses = controller_listeners(settings);
+    (may_be_called && !addresses.is_empty()).then_some(Alone::Listed(addresses))
+}
+
+fn is_loopback(Address { host, .. }: &Address) -> bool {
+    &**host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
 }
 
 fn decide(settings: &Settings, intent: Intent) -> Choice {
@@ -240,8 +260,8 @@ fn single_nodes(path: &Path) -> String {
 /// Whether brokers may join a node that lists no voter but itself. Kafka's samples for one node
 /// list a loopback address, and ask for one replica.
 fn expects_brokers(settings: &Settings, intent: Intent) -> bool {
-    let Some((_, Address { host, .. })) = cluster::voters(settings).pop() else { return false };
-    let is_local = &*host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
+    let Some((_, address)) = cluster::voters(settings).pop() else { return false };
+    let is_local = is_loopback(&address);
     has_controller_listener(settings)
         && settings.origin("node.id") != Origin::Default
         && settings.origin(CLAMP) != Origin::Dev
@@ -293,9 +313,13 @@ fn may_join(settings: &Settings) -> bool {
 }
 
 fn has_controller_listener(settings: &Settings) -> bool {
+    !controller_listeners(settings).is_empty()
+}
+
+fn controller_listeners(settings: &Settings) -> Vec<Address> {
     let (own, names) =
         (listener::specs(settings, "listeners"), listener::controller_names(settings));
-    own.iter().any(|spec| names.contains(&spec.name))
+    own.into_iter().filter(|spec| names.contains(&spec.name)).map(|spec| spec.address).collect()
 }
 
 /// Joins the only bootstrap server if that is on another machine. A wiped voter with such a file

@@ -35,6 +35,7 @@ pub use start::start;
 mod control;
 mod controller;
 mod directories;
+mod former_cluster;
 mod initial_topics;
 mod join;
 mod ownership;

@@ -18,8 +18,8 @@ use super::refusal::{FAILED, MISCONFIGURED, Refusal, refuse};
 use super::services::Services;
 use super::systemd::Systemd;
 use super::{
-    control, cores, directories, grow, initial_topics, join, logging, panic_hook, reload, remedy,
-    run_settings, salvage, signals,
+    control, cores, directories, former_cluster, grow, initial_topics, join, logging, panic_hook,
+    reload, remedy, run_settings, salvage, signals,
 };
 use corelog_config::Alone;
 use corelog_config::broker::Config;
@@ -67,6 +67,13 @@ pub fn start(mut loaded: Loaded, dev: Option<DevSecurity>) -> ExitCode {
         Ok(received) => received,
         Err(refusal) => return refuse(&[refusal], FAILED),
     };
+    if let Some(Alone::Listed(binds)) = &alone {
+        match former_cluster::check(&config, &settings, binds, &stop) {
+            Err(refusal) => return refuse(&[refusal], MISCONFIGURED),
+            Ok(()) if stop.is_requested() => return ExitCode::SUCCESS,
+            Ok(()) => {}
+        }
+    }
     let systemd = Systemd::start(monitor.clone(), stop.clone());
     let node = Node { config, security, restore, dev, monitor, stop, systemd };
     match node.run(settings, &received) {

@@ -1,7 +1,10 @@
 //! Nodes form a cluster from Kafka's usual files, and join one.
 
-use std::fs;
-use std::net::TcpListener;
+use std::io::Write;
+use std::net::{TcpListener, TcpStream};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::{Duration, Instant};
+use std::{fs, thread};
 
 use super::nodes::{Cluster, ID, NO_AUTO_JOIN, add_as_logged, create, has, stop};
 use crate::broker::{BrokerProcess, corelog, run};
@@ -144,6 +147,28 @@ fn an_empty_controller_forms_no_cluster_while_a_broker_of_the_old_one_calls() {
     fs::rename(unmounted, cluster.data(1)).expect("it is ours");
     let _controller = cluster.start([1]);
     has(&broker, "t");
+}
+
+#[test]
+fn a_wiped_founder_does_not_start_as_a_single_node_while_its_cluster_calls() {
+    let cluster = Cluster::new();
+    cluster.configure(1, "broker,controller", &cluster.servers(1));
+    fs::create_dir_all(cluster.data(1)).expect("writable");
+    let (address, has_ended) = (cluster.controller(1), AtomicBool::new(false));
+    let output = thread::scope(|scope| {
+        scope.spawn(|| {
+            let started = Instant::now();
+            while !has_ended.load(Ordering::Relaxed) && started.elapsed().as_secs() < 60 {
+                drop(TcpStream::connect(&address).and_then(|mut it| it.write_all(&[0; 4])));
+                thread::sleep(Duration::from_millis(10));
+            }
+        });
+        let output = cluster.run(1, &["start"]);
+        has_ended.store(true, Ordering::Relaxed);
+        output
+    });
+    refused(&output, 2, &["calls its controller listener"]);
+    assert!(!cluster.data(1).join("meta.properties").exists());
 }
 
 #[test]
