@@ -29,6 +29,7 @@ use corelog_quorum::{Handle, Options, Running, Service};
 use corelog_security::clock::now_ms;
 use corelog_security::endpoint::NodeSecurity;
 use corelog_security::sasl::Credentials;
+use corelog_security::sasl::scram::random_salt;
 
 use crate::ownership::{AS_SINGLE_NODE, Home};
 use crate::probe::{is_storable, retry_pause};
@@ -94,6 +95,7 @@ impl Controller {
     ) -> Result<Controller, Vec<Refusal>> {
         let (path, mut options) = (home.quorum(), options(config, home.meta.as_ref()));
         options.controller.bootstrap = crate::bootstrap::read(config)?;
+        options.controller.decoy_key = Some(random_salt().into());
         let own_login = security.to_controllers.sasl.as_ref().and_then(|sasl| sasl.scram_user());
         options.controller.own_credential =
             own_login.map(|(user, mechanism)| (user.to_owned(), mechanism as i8));

@@ -22,6 +22,14 @@ impl Credentials for ImageCredentials {
         })
     }
 
+    fn decoy_key(&self) -> Option<&str> {
+        self.0.decoy_key()
+    }
+
+    fn removals(&self, user: &str) -> u32 {
+        self.0.scram_removals(user)
+    }
+
     fn token(&self, id: &str) -> Option<TokenOwner> {
         let token = self.0.token(id)?;
         Some(TokenOwner { principal: Principal::parse(&token.owner)?, expiry_ms: token.end().0 })

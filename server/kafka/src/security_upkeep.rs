@@ -1,4 +1,4 @@
-//! A single node's background work for security. In a cluster the controller removes tokens.
+//! A single node's background work for security. In a cluster the controller does it.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -25,11 +25,26 @@ pub(crate) async fn beside(broker: Rc<Broker>, other: impl Future<Output = ()>) 
     .await;
 }
 
-/// Removes expired tokens periodically.
+/// Stores the secret for the salts of unknown SCRAM users, so that a restart keeps them.
+async fn add_decoy_key(broker: &Broker) {
+    let shard = &broker.shard;
+    while broker.image().decoy_key().is_none() {
+        let command = SecurityCommand::AddDecoyKey(shard.random().to_vec().into());
+        match shard.submit(Request::Metadata(Command::Security(command))).await {
+            Reply::Metadata(Ok(_)) => return,
+            _ => shard.sleep_until(shard.instant().plus_ms(1_000)).await,
+        }
+    }
+}
+
+/// Adds the decoy key, and then removes expired tokens periodically.
 async fn run(broker: Rc<Broker>) {
     let (shard, security) = (&broker.shard, &broker.config.security);
     if broker.is_clustered() || shard.shard() != ShardId(0) {
         return;
+    }
+    if security.listeners.iter().any(|listener| listener.protocol.uses_sasl()) {
+        add_decoy_key(&broker).await;
     }
     let Some(tokens) = &security.tokens else { return };
     loop {

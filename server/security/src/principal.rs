@@ -10,6 +10,8 @@ pub struct Principal {
     colon: usize,
     /// Whether it logged in with a delegation token.
     pub is_token_authenticated: bool,
+    /// If it logged in as a SCRAM user, the salt of that credential.
+    pub login_salt: Option<Arc<[u8]>>,
 }
 
 impl Principal {
@@ -17,7 +19,7 @@ impl Principal {
     #[must_use]
     pub fn new(kind: &str, name: &str) -> Principal {
         let text = format!("{kind}:{name}").into();
-        Principal { text, colon: kind.len(), is_token_authenticated: false }
+        Principal { text, colon: kind.len(), is_token_authenticated: false, login_salt: None }
     }
 
     /// A principal of the type `User`.

@@ -1,6 +1,7 @@
 //! The settings of a controller.
 
 use crate::metadata::Record;
+use crate::metadata::record::Hidden;
 pub use crate::settings::cluster::{CORELOG_VERSION, SHORT_HEARTBEAT_MS, SHORT_SESSION_MS};
 
 /// The level of `kraft.version`: voters can be added and removed (KIP-853).
@@ -44,6 +45,8 @@ pub struct ControllerSettings {
     pub bootstrap: Vec<Record>,
     /// The user, and Kafka's number of the SCRAM mechanism, of this node's logins to controllers.
     pub own_credential: Option<(String, i8)>,
+    /// Random bytes, which become the decoy key if the metadata have SCRAM users and no such key.
+    pub decoy_key: Option<Hidden>,
     /// Producer ids in a block.
     pub producer_id_block: u32,
     /// Records after which a decision that need not be atomic continues in another batch.
@@ -68,6 +71,7 @@ impl Default for ControllerSettings {
             token_check_ms: 3_600_000,
             bootstrap: Vec::new(),
             own_credential: None,
+            decoy_key: None,
             producer_id_block: 1_000,
             batch_records: 10_000,
             security_protocols: Vec::new(),

@@ -158,6 +158,7 @@ impl Change for CreateDelegationTokenRequest {
             id: Uuid(id).to_string(),
             owner: owner(self, sender).to_string(),
             requester: sender.to_string(),
+            login_salt: sender.login_salt.as_deref().map(Vec::from),
             renewers: self.renewers.iter().map(joined).collect(),
             now: cx.now,
             lifetime_ms: period(self.max_lifetime_ms, config.max_lifetime_ms),

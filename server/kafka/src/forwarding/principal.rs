@@ -4,41 +4,69 @@
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use corelog_security::principal::Principal;
 
+/// Corelog's tag for the salt of a SCRAM login. Readers that do not know it skip it.
+const LOGIN_SALT: usize = 32_034;
+
 /// Serializes a principal.
 pub(crate) fn encode_principal(principal: &Principal) -> Bytes {
     let mut bytes = BytesMut::new();
     bytes.put_i16(0);
     for text in [principal.kind(), principal.name()] {
-        let mut length = text.len() + 1;
-        while length >= 0x80 {
-            bytes.put_u8(length as u8 | 0x80);
-            length >>= 7;
-        }
-        bytes.put_u8(length as u8);
+        put_varint(&mut bytes, text.len() + 1);
         bytes.put_slice(text.as_bytes());
     }
-    bytes.put_slice(&[u8::from(principal.is_token_authenticated), 0]);
+    bytes.put_u8(principal.is_token_authenticated.into());
+    put_varint(&mut bytes, principal.login_salt.iter().len());
+    if let Some(salt) = &principal.login_salt {
+        put_varint(&mut bytes, LOGIN_SALT);
+        put_varint(&mut bytes, salt.len());
+        bytes.put_slice(salt);
+    }
     bytes.freeze()
 }
 
-/// Reads a principal. Tagged fields are ignored.
+fn put_varint(bytes: &mut BytesMut, mut number: usize) {
+    while number >= 0x80 {
+        bytes.put_u8(number as u8 | 0x80);
+        number >>= 7;
+    }
+    bytes.put_u8(number as u8);
+}
+
+/// Reads a principal. Its only known tagged field is the salt.
 pub(crate) fn decode_principal(mut bytes: Bytes) -> Option<Principal> {
     bytes.try_get_i16().ok().filter(|version| *version == 0)?;
     let (kind, name) = (text(&mut bytes)?, text(&mut bytes)?);
     let mut principal = Principal::new(&kind, &name);
     principal.is_token_authenticated = bytes.try_get_u8().ok()? != 0;
-    bytes.has_remaining().then_some(principal)
+    for _ in 0..varint(&mut bytes)? {
+        let (tag, length) = (varint(&mut bytes)?, varint(&mut bytes)?);
+        let field = take(&mut bytes, length)?;
+        if tag == LOGIN_SALT {
+            principal.login_salt = Some(field[..].into());
+        }
+    }
+    Some(principal)
 }
 
-/// A compact string. Its length has at most three bytes.
+/// A compact string.
 fn text(bytes: &mut Bytes) -> Option<String> {
-    let mut length = 0;
+    let length = varint(bytes)?.checked_sub(1)?;
+    String::from_utf8(take(bytes, length)?.to_vec()).ok()
+}
+
+fn take(bytes: &mut Bytes, length: usize) -> Option<Bytes> {
+    (length <= bytes.len()).then(|| bytes.split_to(length))
+}
+
+/// A number of at most three bytes.
+fn varint(bytes: &mut Bytes) -> Option<usize> {
+    let mut number = 0;
     for shift in [0, 7, 14] {
         let byte = bytes.try_get_u8().ok()?;
-        length |= usize::from(byte & 0x7f) << shift;
+        number |= usize::from(byte & 0x7f) << shift;
         if byte < 0x80 {
-            let length = length.checked_sub(1).filter(|length| *length <= bytes.len())?;
-            return String::from_utf8(bytes.split_to(length).to_vec()).ok();
+            return Some(number);
         }
     }
     None
@@ -53,8 +81,10 @@ mod tests {
         assert_eq!(encode_principal(&Principal::anonymous()), b"\0\0\x05User\x0aANONYMOUS\0\0"[..]);
         let mut by_token = Principal::user("CN=é:1");
         by_token.is_token_authenticated = true;
-        for principal in [by_token, Principal::new("Group", &"x".repeat(300)), Principal::user("")]
-        {
+        let mut by_scram = Principal::user("a");
+        by_scram.login_salt = Some([7; 200].into());
+        let long = Principal::new("Group", &"x".repeat(300));
+        for principal in [by_token, by_scram, long, Principal::user("")] {
             let bytes = encode_principal(&principal);
             assert_eq!(decode_principal(bytes.clone()), Some(principal));
             assert!((0..bytes.len()).all(|end| decode_principal(bytes.slice(..end)).is_none()));

@@ -20,6 +20,7 @@ pub(crate) fn refused(refusal: &SecurityRefusal) -> ApiError {
         SecurityRefusal::UnknownToken => ErrorCode::DelegationTokenNotFound,
         SecurityRefusal::TokenExpired => ErrorCode::DelegationTokenExpired,
         SecurityRefusal::NotRenewer => ErrorCode::DelegationTokenOwnerMismatch,
+        SecurityRefusal::OutdatedLogin => ErrorCode::DelegationTokenRequestNotAllowed,
     };
     ApiError::new(code, refusal.to_string())
 }

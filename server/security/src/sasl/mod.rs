@@ -119,6 +119,16 @@ pub trait Credentials: Send + Sync {
 
     /// A delegation token, also an expired one.
     fn token(&self, id: &str) -> Option<TokenOwner>;
+
+    /// The secret for the salts of unknown users, which all nodes share.
+    fn decoy_key(&self) -> Option<&str> {
+        None
+    }
+
+    /// A number that rises when this user is removed. It may also rise for another user.
+    fn removals(&self, _user: &str) -> u32 {
+        0
+    }
 }
 
 /// Metadata without any credentials.

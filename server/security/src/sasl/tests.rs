@@ -128,7 +128,10 @@ fn only_the_right_password_logs_in() {
         // CVE-2026-33558
         let printed = format!("{result:?} {server:?} {client:?}");
         assert!(!printed.contains(password), "{printed}");
-        assert_eq!(result.ok(), is_right.then(|| (Principal::user(user), None)), "{printed}");
+        let stored = Stored.scram(user, ScramMechanism::Sha256);
+        let mut principal = Principal::user(user);
+        principal.login_salt = stored.map(|one| one.salt.into());
+        assert_eq!(result.ok(), is_right.then_some((principal, None)), "{printed}");
     }
     assert!(server.begin(Mechanism::OauthBearer).is_none());
     assert_eq!([Mechanism::Plain, Mechanism::ScramSha256].map(|m| server.max_reauth_ms(m)), [9, 7]);
@@ -289,6 +292,7 @@ fn an_unknown_user_gets_a_constant_salt_of_the_usual_form() {
     };
     assert_eq!(salt("eve"), salt("eve"));
     assert_ne!(salt("eve"), salt("mallory"));
+    assert_ne!(salt("eve"), salt("eve,r=x,tokenauth=true"));
     assert_eq!(salt("eve").len(), scram::random_salt().len());
 }
 

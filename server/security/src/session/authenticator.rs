@@ -24,6 +24,7 @@ use corelog_wire::reader::Reader;
 use corelog_wire::text::Str;
 use rustls::pki_types::CertificateDer;
 
+use super::password::Password;
 use super::{failure, printable, without_prefix};
 use crate::endpoint::ListenerSecurity;
 use crate::principal::Principal;
@@ -90,6 +91,8 @@ pub struct Authenticator {
     mechanism: Option<Mechanism>,
     /// The id and the expiry of the delegation token of the last login.
     token: Option<(String, i64)>,
+    /// The SCRAM credential of the last login.
+    password: Option<Password>,
     expiry_ms: Option<i64>,
     /// When the last re-authentication began.
     renewed_ms: Option<i64>,
@@ -123,6 +126,7 @@ impl Authenticator {
             principal,
             mechanism: None,
             token: None,
+            password: None,
             expiry_ms: None,
             renewed_ms: None,
         })
@@ -161,19 +165,16 @@ impl Authenticator {
         self.expiry_ms.is_some_and(|expiry| now_ms > expiry)
     }
 
-    /// Why the session must end: its SCRAM user has no credential left, or its delegation token
-    /// is gone, or ends sooner than the client was told.
+    /// Why the session must end: its SCRAM user has been removed, or its delegation token is gone,
+    /// or ends sooner than the client was told. After a changed password, [`Authenticator::route`]
+    /// ends it later.
     #[must_use]
-    pub fn revocation(&self, credentials: &dyn Credentials) -> Option<&'static str> {
+    pub fn revocation(&mut self, credentials: &dyn Credentials) -> Option<&'static str> {
         if let Some((id, expiry_ms)) = &self.token {
             let is_cut = credentials.token(id).is_none_or(|token| token.expiry_ms < *expiry_ms);
             return is_cut.then_some("its delegation token has been removed or shortened");
         }
-        let is_scram = self.mechanism.is_some_and(|mechanism| mechanism.scram().is_some());
-        let user = self.principal.as_ref().filter(|_| is_scram)?;
-        let mut hashes = Mechanism::ALL.iter().filter_map(|mechanism| mechanism.scram());
-        let is_removed = hashes.all(|hash| credentials.scram(user.name(), hash).is_none());
-        is_removed.then_some("its user has been removed")
+        self.password.as_mut()?.check(credentials).then_some("its user has been removed")
     }
 
     /// Decides on the next frame. It reads only the API key.
@@ -183,6 +184,7 @@ impl Authenticator {
         }
         let key = frame.first_chunk().map(|key| i16::from_be_bytes(*key));
         let api = key.and_then(ApiKey::from_i16);
+        let is_outdated = self.password.as_mut().is_some_and(|it| it.is_outdated(now_ms));
         match (&self.state, api) {
             (State::Authenticated, Some(ApiKey::SaslHandshake)) if self.may_renew(now_ms) => {
                 (self.state, self.renewed_ms) =
@@ -193,6 +195,9 @@ impl Authenticator {
                 "its SASL session has expired and it did not re-authenticate; use a client that \
                  supports KIP-368, or raise connections.max.reauth.ms"
                     .to_owned(),
+            ),
+            (State::Authenticated, _) if is_outdated => self.close(
+                "its SCRAM credential was replaced an hour ago, so it must log in again".to_owned(),
             ),
             (State::Authenticated, _) => Route::Serve,
             (State::Handshake(asked), Some(ApiKey::ApiVersions)) => {
@@ -357,6 +362,7 @@ impl Authenticator {
         let by_credential = expiry_ms.map(|expiry| expiry.saturating_sub(now_ms).max(1));
         let lifetime_ms = by_setting.into_iter().chain(by_credential).min();
         self.expiry_ms = lifetime_ms.map(|ms| now_ms.saturating_add(ms));
+        self.password = Password::of(&principal, tokens.mechanism.scram(), credentials);
         (self.principal, self.mechanism) = (Some(principal), Some(tokens.mechanism));
         (self.token, self.state) = (token_id.zip(expiry_ms), State::Authenticated);
         Ok((token, lifetime_ms.unwrap_or(0)))

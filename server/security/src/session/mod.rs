@@ -6,6 +6,7 @@
 
 mod authenticator;
 mod login;
+mod password;
 #[cfg(test)]
 mod tests;
 

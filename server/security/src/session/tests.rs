@@ -16,7 +16,8 @@ use super::*;
 use crate::endpoint::{ClientSecurity, EndpointSettings, ListenerSecurity};
 use crate::principal::Principal;
 use crate::protocol::SecurityProtocol;
-use crate::sasl::NoCredentials;
+use crate::sasl::scram::{ScramCredential, ScramMechanism};
+use crate::sasl::{Credentials, NoCredentials, TokenOwner};
 
 const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
 const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required;";
@@ -169,5 +170,52 @@ fn a_renewal_keeps_principal_and_mechanism_and_admits_no_request() {
         });
         assert_eq!(lifetime_ms, is_renewed.then_some(10_000), "{mechanism}");
         assert_eq!(is_closed(&mut server, METADATA, 1), !is_renewed, "{mechanism}");
+    }
+}
+
+/// Every user's credential for SCRAM-SHA-256, and how often it has been removed.
+struct Users(Option<ScramCredential>, u32);
+
+impl Credentials for Users {
+    fn scram(&self, _: &str, mechanism: ScramMechanism) -> Option<ScramCredential> {
+        self.0.clone().filter(|_| mechanism == ScramMechanism::Sha256)
+    }
+
+    fn token(&self, _: &str) -> Option<TokenOwner> {
+        None
+    }
+
+    fn removals(&self, _: &str) -> u32 {
+        self.1
+    }
+}
+
+#[test]
+fn a_session_ends_with_its_user_and_an_hour_after_its_password() {
+    let [old, new] = ["old", "new"]
+        .map(|it| Some(ScramCredential::from_password(ScramMechanism::Sha256, it, b"s", 4096)));
+    let module = SCRAM.replace(';', " username=\"ann\" password=\"old\";");
+    let client = settings(&[("sasl.mechanism", "SCRAM-SHA-256"), ("sasl.jaas.config", &module)]);
+    let sasl = ClientSecurity::load(&client).unwrap().sasl.unwrap();
+    // The users after the login, and how many of the three requests are served.
+    for (row, (later, expected)) in [
+        (Users(old.clone(), 1), 3),
+        (Users(old.clone(), 2), 3),
+        (Users(new.clone(), 1), 2),
+        (Users(new, 2), 0),
+        (Users(None, 0), 0),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let (mut server, first) = (server("0"), Users(old.clone(), 1));
+        let (mut login, mut response) = (Login::new(&sasl, "host", "client"), None);
+        while let LoginStep::Send(frame) = login.step(response).unwrap() {
+            response = server.step(frame, &first, 0).frame;
+        }
+        let served = [10, 3_600_010, 3_600_011].into_iter().take_while(|now_ms| {
+            server.revocation(&later).is_none() && !is_closed(&mut server, METADATA, *now_ms)
+        });
+        assert_eq!(served.count(), expected, "row {row}");
     }
 }

@@ -80,6 +80,14 @@ pub(crate) fn remove_expired_tokens(draft: &mut Draft<'_>, now: Timestamp) -> bo
     has_any
 }
 
+/// Stores this controller's decoy key, unless the metadata have one.
+pub(crate) fn add_decoy_key(draft: &mut Draft<'_>) {
+    let key = draft.settings().decoy_key.as_ref();
+    if let Some(record) = key.and_then(|key| draft.image().first_decoy_key(key)) {
+        draft.write(record);
+    }
+}
+
 fn records(
     draft: &Draft<'_>,
     command: &Command,

@@ -296,6 +296,7 @@ impl Leadership {
                 let now = cx.now.wall;
                 self.write(cx, |draft| admin::remove_expired_tokens(draft, now))
             }
+            Task::AddDecoyKey => self.write(cx, admin::add_decoy_key).map(|()| false),
             Task::CompareLogs => return self.compare_logs(cx),
             Task::HandOver => return self.hand_over(cx),
         };

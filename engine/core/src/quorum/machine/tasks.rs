@@ -26,6 +26,8 @@ pub(super) enum Task {
     HandOver,
     /// Removes expired delegation tokens.
     RemoveTokens,
+    /// Stores the secret for the salts of unknown SCRAM users.
+    AddDecoyKey,
 }
 
 /// The tasks that are due at some time.
@@ -111,6 +113,10 @@ impl Tasks {
         }
         if image.token_count() > 0 {
             self.schedule(Task::RemoveTokens, now.plus_ms(settings.token_check_ms.max(1)));
+        }
+        let lacks_key = image.scram_credential_count() > 0 && image.decoy_key().is_none();
+        if lacks_key && settings.decoy_key.is_some() {
+            self.schedule(Task::AddDecoyKey, now);
         }
         let before = std::mem::replace(&mut self.drained, drained_nodes(image));
         if !self.drained.is_empty() {

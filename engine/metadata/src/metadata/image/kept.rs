@@ -8,6 +8,7 @@ use std::sync::Arc;
 use crate::acl::{AclId, Acls};
 use crate::metadata::image::brokers::{RegisteredBroker, RegisteredController, broker_id};
 use crate::metadata::image::error::ReplayError;
+use crate::metadata::image::scram::Removals;
 use crate::metadata::image::tokens::DelegationToken;
 use crate::metadata::image::{Image, acls};
 use crate::metadata::record::table::{
@@ -34,6 +35,7 @@ pub(super) struct Kept {
     pub(super) acls: Acls,
     tokens: Sorted<Arc<DelegationToken>>,
     pub(super) credentials: usize,
+    pub(super) removals: Removals,
 }
 
 impl Kept {
@@ -61,7 +63,7 @@ impl Kept {
     }
 
     pub(super) fn keep(&mut self, record: &AnyRecord) {
-        self.forget(record.of.key, record);
+        self.remove(record.of.key, record);
         self.records.insert(Arc::new(record.clone()), place(record.of.key, record));
         if record.of.key == REGISTER_BROKER.key {
             self.parse_broker(broker_id(record));
@@ -80,6 +82,19 @@ impl Kept {
     }
 
     pub(super) fn forget(&mut self, key: u16, about: &AnyRecord) {
+        self.remove(key, about);
+        if key == USER_SCRAM_CREDENTIAL {
+            let user = about.text("name");
+            let of_user = |other: &Arc<AnyRecord>| {
+                other.of.key.cmp(&key).then_with(|| other.text("name").cmp(user))
+            };
+            if self.records.range(of_user).next().is_none() {
+                self.removals.add(user);
+            }
+        }
+    }
+
+    fn remove(&mut self, key: u16, about: &AnyRecord) {
         let Some(record) = self.records.remove(place(key, about)) else { return };
         if key == REGISTER_BROKER.key {
             self.parse_broker(broker_id(about));
@@ -105,11 +120,13 @@ impl Kept {
         };
     }
 
+    pub(super) fn config(&self, resource: ConfigResource, of: &str, name: &str) -> Option<&str> {
+        let found = self.configs.get(|other| config_key(other).cmp(&(resource.number(), of, name)));
+        found?.value.as_deref()
+    }
+
     pub(super) fn set_config(&mut self, record: &ConfigRecord) {
-        fn key(config: &ConfigRecord) -> (i8, &str, &str) {
-            (config.resource.number(), &config.resource_name, &config.name)
-        }
-        let place = |other: &Arc<ConfigRecord>| key(other).cmp(&key(record));
+        let place = |other: &Arc<ConfigRecord>| config_key(other).cmp(&config_key(record));
         self.configs.remove(place);
         if record.value.is_some() && record.resource != ConfigResource::Topic {
             self.configs.insert(Arc::new(record.clone()), place);
@@ -239,6 +256,10 @@ impl Image {
         }
         self
     }
+}
+
+fn config_key(config: &ConfigRecord) -> (i8, &str, &str) {
+    (config.resource.number(), &config.resource_name, &config.name)
 }
 
 fn place(key: u16, about: &AnyRecord) -> impl Fn(&Arc<AnyRecord>) -> Ordering {

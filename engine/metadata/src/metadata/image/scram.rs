@@ -4,7 +4,41 @@ use std::fmt;
 
 use crate::metadata::image::Image;
 use crate::metadata::record::table::USER_SCRAM_CREDENTIAL;
-use crate::metadata::record::{Record, Value};
+use crate::metadata::record::{ConfigRecord, ConfigResource, Hidden, Record, Value};
+use crate::sorted::Sorted;
+
+/// The decoy key is a config of Kafka's resource type UNKNOWN. Kafka and every release keep such a
+/// config, no request reads or changes it, and dumps hide it for its name.
+const DECOY_RESOURCE: ConfigResource = ConfigResource::Other(0);
+const DECOY_NAME: &str = "scram.decoy.secret";
+
+/// How often users have lost their last credential, by a hash of the name that bounds the memory.
+/// It is no part of the image's value, and a snapshot lacks it.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Removals(Sorted<(u16, u32)>);
+
+impl Removals {
+    pub(super) fn add(&mut self, user: &str) {
+        let (hash, count) = (name_hash(user), self.of(user).saturating_add(1));
+        self.0.remove(|(other, _)| other.cmp(&hash));
+        self.0.insert((hash, count), |(other, _)| other.cmp(&hash));
+    }
+
+    fn of(&self, user: &str) -> u32 {
+        let hash = name_hash(user);
+        self.0.get(|(other, _)| other.cmp(&hash)).map_or(0, |(_, count)| *count)
+    }
+}
+
+impl PartialEq for Removals {
+    fn eq(&self, _: &Removals) -> bool {
+        true
+    }
+}
+
+fn name_hash(user: &str) -> u16 {
+    crc32c::crc32c(user.as_bytes()) as u16
+}
 
 /// The keys with which a server checks one user's password. `Debug` hides them.
 #[derive(Clone, PartialEq, Eq)]
@@ -47,6 +81,29 @@ impl fmt::Debug for StoredCredential {
 }
 
 impl Image {
+    /// The secret from which all nodes derive the salts of unknown users.
+    #[must_use]
+    pub fn decoy_key(&self) -> Option<&str> {
+        self.kept.config(DECOY_RESOURCE, "", DECOY_NAME)
+    }
+
+    /// The record that stores this decoy key, unless there is one.
+    #[must_use]
+    pub fn first_decoy_key(&self, key: &Hidden) -> Option<Record> {
+        self.decoy_key().is_none().then(|| {
+            let value = Some(key.0.iter().map(|byte| format!("{byte:02x}")).collect());
+            let (resource_name, name) = (String::new(), DECOY_NAME.to_owned());
+            Record::Config(ConfigRecord { resource: DECOY_RESOURCE, resource_name, name, value })
+        })
+    }
+
+    /// A number that rises whenever this user is removed, and rarely when another one is. It
+    /// begins anew with a snapshot.
+    #[must_use]
+    pub fn scram_removals(&self, user: &str) -> u32 {
+        self.kept.removals.of(user)
+    }
+
     /// The user, mechanism and iterations of each credential.
     pub fn scram_credentials(&self) -> impl Iterator<Item = (String, i8, i32)> {
         self.kept.of_type(USER_SCRAM_CREDENTIAL).map(|record| {

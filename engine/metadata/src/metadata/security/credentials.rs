@@ -11,7 +11,7 @@ use crate::metadata::security::tokens;
 /// The iterations that Kafka accepts, for both mechanisms.
 pub const SCRAM_ITERATIONS: RangeInclusive<i32> = 4096..=16384;
 /// Kafka's numbers of SCRAM-SHA-256 and SCRAM-SHA-512.
-const MECHANISMS: RangeInclusive<i8> = 1..=2;
+pub(super) const MECHANISMS: RangeInclusive<i8> = 1..=2;
 /// The first `metadata.version` with credentials: 3.5-IV2.
 const SINCE: i16 = 11;
 /// Credentials of a cluster.

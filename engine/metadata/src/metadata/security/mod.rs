@@ -12,7 +12,7 @@ mod tests;
 use crate::acl::{Acl, AclFilter, AclId};
 use crate::id::Timestamp;
 use crate::metadata::image::{DelegationToken, Image};
-use crate::metadata::record::Record;
+use crate::metadata::record::{Hidden, Record};
 
 pub use credentials::{CredentialChange, SCRAM_ITERATIONS, check_credential};
 pub use refusal::SecurityRefusal;
@@ -35,6 +35,8 @@ pub enum SecurityCommand {
     ExpireToken(Box<TokenUpdate>),
     /// Removes some of the tokens that have expired before this time.
     RemoveExpiredTokens(Timestamp),
+    /// Stores these random bytes as the [decoy key](Image::decoy_key), unless there is one.
+    AddDecoyKey(Hidden),
 }
 
 /// The result of a [`SecurityCommand`] that was not refused as a whole.
@@ -50,6 +52,8 @@ pub enum SecurityOutcome {
     Token(Box<DelegationToken>),
     /// The number of tokens that were removed.
     TokensRemoved(usize),
+    /// The metadata have a decoy key.
+    HasDecoyKey,
 }
 
 type Decided = Result<(Vec<Record>, SecurityOutcome), SecurityRefusal>;
@@ -74,6 +78,9 @@ pub fn decide(
             let records = tokens::remove_expired(image, *now);
             let count = records.len();
             Ok((records, SecurityOutcome::TokensRemoved(count)))
+        }
+        SecurityCommand::AddDecoyKey(key) => {
+            Ok((Vec::from_iter(image.first_decoy_key(key)), SecurityOutcome::HasDecoyKey))
         }
     };
     match decided {

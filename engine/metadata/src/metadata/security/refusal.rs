@@ -31,6 +31,8 @@ pub enum SecurityRefusal {
     TokenExpired,
     /// `DELEGATION_TOKEN_OWNER_MISMATCH`
     NotRenewer,
+    /// `DELEGATION_TOKEN_REQUEST_NOT_ALLOWED`: the sender's credential is removed or replaced.
+    OutdatedLogin,
 }
 
 impl fmt::Display for SecurityRefusal {
@@ -66,6 +68,9 @@ impl fmt::Display for SecurityRefusal {
             Self::UnknownToken => f.write_str("no token has this HMAC; it may have expired"),
             Self::TokenExpired => f.write_str("the token has expired; create a new one"),
             Self::NotRenewer => f.write_str("only the token's owner and renewers may change it"),
+            Self::OutdatedLogin => {
+                f.write_str("the credential of this login is removed or replaced; log in again")
+            }
         }
     }
 }

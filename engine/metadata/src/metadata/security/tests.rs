@@ -218,6 +218,7 @@ fn new_token(id: &str, requester: &str, renewers: usize) -> SecurityCommand {
         id: id.into(),
         owner: "User:owner".into(),
         requester: requester.into(),
+        login_salt: None,
         renewers: vec!["User:renewer".into(); renewers],
         now: Timestamp(0),
         lifetime_ms: 100,
@@ -292,6 +293,58 @@ fn the_tokens_of_an_owner_or_a_requester_end_with_its_last_credential() {
         let found = ["1", "2", "3"].into_iter().filter(|id| image.token(id).is_some());
         assert_eq!(String::from_iter(found), kept, "{changes:?}");
     }
+}
+
+#[test]
+fn a_login_creates_tokens_only_while_its_credential_is_stored() {
+    let set = |mechanism, salt| {
+        let salt = vec![salt];
+        CredentialChange::Set(StoredCredential { salt, ..credential("a", mechanism, 4096) })
+    };
+    let delete = |mechanism| CredentialChange::Delete("a".into(), mechanism);
+    let SecurityCommand::CreateToken(mut new) = new_token("t", "User:a", 0) else { panic!() };
+    new.login_salt = Some(vec![7]);
+    let mut image = image(30);
+    for (change, is_created) in [
+        (set(2, 7), true),
+        (delete(2), false),
+        (set(2, 8), false),
+        (set(1, 7), true),
+        (set(1, 9), false),
+    ] {
+        run(&mut image, SecurityCommand::AlterCredentials(vec![change.clone()])).expect("results");
+        let refusal = run(&mut image, SecurityCommand::CreateToken(new.clone())).err();
+        assert_eq!(refusal, (!is_created).then_some(Refused::OutdatedLogin), "{change:?}");
+    }
+}
+
+#[test]
+fn only_the_loss_of_the_last_credential_counts_as_a_removal() {
+    let set = |user, mechanism| CredentialChange::Set(credential(user, mechanism, 4096));
+    let delete = |user: &str, mechanism| CredentialChange::Delete(user.into(), mechanism);
+    let mut image = image(30);
+    for (changes, removals) in [
+        (vec![set("a", 1), set("b", 1)], 0),
+        (vec![set("a", 1), delete("b", 1)], 0),
+        (vec![set("a", 2)], 0),
+        (vec![delete("a", 1)], 0),
+        (vec![delete("a", 2)], 1),
+        (vec![set("a", 2)], 1),
+    ] {
+        let (records, _) = decide(&image, &SecurityCommand::AlterCredentials(changes.clone()));
+        records.iter().for_each(|record| image.replay(record).expect("no contradiction"));
+        assert_eq!(image.scram_removals("a"), removals, "{changes:?}");
+    }
+}
+
+#[test]
+fn the_first_decoy_key_stays_and_is_hidden() {
+    let mut image = image(30);
+    for byte in [0xab, 0xcd] {
+        run(&mut image, SecurityCommand::AddDecoyKey(vec![byte; 2].into())).expect("no refusal");
+        assert_eq!(image.decoy_key(), Some("abab"));
+    }
+    assert!(!format!("{image:?}").contains("abab"));
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::id::Timestamp;
 use crate::metadata::image::{DelegationToken, HmacCache, Image};
 use crate::metadata::record::{Record, Value};
+use crate::metadata::security::credentials::MECHANISMS;
 use crate::metadata::security::refusal::SecurityRefusal::{self, Limit};
 
 /// The first `metadata.version` with tokens: 3.6-IV2.
@@ -31,6 +32,8 @@ pub struct NewToken {
     pub owner: String,
     /// The sender of the request.
     pub requester: String,
+    /// If the sender has logged in as a SCRAM user, the salt of that login's credential.
+    pub login_salt: Option<Vec<u8>>,
     /// Its renewers.
     pub renewers: Vec<String>,
     /// The time of day.
@@ -58,6 +61,7 @@ type Changed = Result<(Record, DelegationToken), SecurityRefusal>;
 
 pub(super) fn create(image: &Image, new: &NewToken) -> Changed {
     check_version(image)?;
+    check_login(image, new)?;
     let principals = new.renewers.iter().chain([&new.owner, &new.requester]);
     let remedy = "expire unused tokens, and wait for the removal of expired ones";
     let requested = image.tokens().filter(|one| one.requester == new.requester).count();
@@ -114,6 +118,15 @@ pub(super) fn remove_those_of(image: &Image, principals: &BTreeSet<String>) -> V
         principals.contains(&token.owner) || principals.contains(&token.requester)
     };
     image.tokens().filter(is_theirs).map(removal).collect()
+}
+
+/// A broker checks a session against its own metadata, which may lag, and before the request waits
+/// for its turn. A token from a credential that is gone would outlast it.
+fn check_login(image: &Image, new: &NewToken) -> Result<(), SecurityRefusal> {
+    let Some(salt) = &new.login_salt else { return Ok(()) };
+    let user = new.requester.strip_prefix("User:").unwrap_or_default();
+    let mut stored = MECHANISMS.filter_map(|mechanism| image.scram_credential(user, mechanism));
+    stored.any(|one| one.salt == *salt).then_some(()).ok_or(SecurityRefusal::OutdatedLogin)
 }
 
 fn check_version(image: &Image) -> Result<(), SecurityRefusal> {

@@ -1,6 +1,6 @@
 //! SCRAM credentials from `corelog format` and from requests, on a single node and in a cluster.
 
-use corelog_client::{Connection, Options};
+use corelog_client::{Connection, Options, Stream};
 use corelog_security::properties::Properties;
 use corelog_security::protocol::SecurityProtocol::SaslPlaintext;
 use corelog_security::sasl::scram::{ScramMechanism, salted_password};
@@ -9,6 +9,8 @@ use corelog_wire::messages::alter_user_scram_credentials::{
     AlterUserScramCredentialsRequest, ScramCredentialDeletion, ScramCredentialUpsertion,
 };
 use corelog_wire::messages::metadata::MetadataRequest;
+use corelog_wire::messages::sasl_authenticate::SaslAuthenticateRequest;
+use corelog_wire::messages::sasl_handshake::SaslHandshakeRequest;
 
 use super::{ADMIN, Site, TIMEOUT, acls, load, tokens};
 use crate::broker::{BrokerProcess, corelog, run};
@@ -128,6 +130,17 @@ fn add_ann(broker: &BrokerProcess) -> tokens::Token {
         .expect("a token")
 }
 
+/// The salt and the iterations that a user who does not exist is challenged with.
+fn decoy(broker: &BrokerProcess) -> String {
+    let address = broker.address().parse().expect("valid");
+    let mut stream = Stream::connect(address, TIMEOUT).expect("it listens");
+    let handshake = SaslHandshakeRequest { mechanism: "SCRAM-SHA-256".into() };
+    stream.call(1, &handshake).expect("a response");
+    let first = SaslAuthenticateRequest { auth_bytes: "n,,n=nobody,r=x".into() };
+    let challenge = stream.call(2, &first).expect("a response").auth_bytes;
+    String::from_utf8_lossy(&challenge).split_once(",s=").expect("a salt").1.to_owned()
+}
+
 fn check_ann(broker: &BrokerProcess, token: &tokens::Token) {
     let by_token = wait_for("the change", || tokens::login(broker, token));
     for mut ann in [by_token, login(broker, "ann", "hers").expect("a login")] {
@@ -162,10 +175,12 @@ fn a_new_cluster_replicates_as_its_first_user_and_shares_users_acls_and_tokens()
         "min.insync.replicas=3",
     ]));
     eventually(|| ask(&["produce", "t"]));
+    let salt = decoy(&nodes[0]);
 
     drop(nodes);
     let nodes = cluster.start([1, 2, 3]);
     nodes.iter().for_each(|node| check_ann(node, &token));
+    nodes.iter().for_each(|node| assert_eq!(decoy(node), salt));
     let mut ann = login(&nodes[2], "ann", "hers").expect("a login");
     // A forwarded request that is retried may have created a second token.
     let before = tokens::owners(&mut ann).expect("allowed").len();
@@ -185,14 +200,28 @@ fn users_acls_and_tokens_survive_the_growth_of_a_single_node() {
     printed(cluster.format(1, &["--add-scram", FIRST_USER]));
     let [single] = cluster.start([1]);
     let token = add_ann(&single);
+    let salt = decoy(&single);
     stop([single]);
     cluster.configure_three(&secured_node(&cluster.voters(3)));
     let nodes = cluster.start([1, 2, 3]);
     check_ann(&nodes[2], &token);
     let mut by_token = tokens::login(&nodes[2], &token).expect("a login");
+    assert_eq!(decoy(&nodes[2]), salt);
+    let mut idle = login(&nodes[2], "ann", "hers").expect("a login");
     let mut root = wait_for("the change", || login(&nodes[0], "root", "sesame"));
+    let mut outdated = login(&nodes[2], "ann", "hers").expect("a login");
+    let change = ["user", "add", "ann", "--mechanism=SCRAM-SHA-256", "--password-file=-"];
+    let file = cluster.root.0.join("client.properties").display().to_string();
+    let lines = scram("username=\"root\" password=\"sesame\"");
+    std::fs::write(&file, lines.map(|(name, it)| format!("{name}={it}\n")).concat()).expect("ours");
+    printed(nodes[0].feed(&[&change[..], &["--command-config", &file]].concat(), b"changed"));
+    let refusal = tokens::create(&mut outdated, None, &[], -1).err();
+    assert_eq!(refusal, Some(Code::DelegationTokenRequestNotAllowed));
     assert_eq!(alter(&mut root, "ann", None), Code::None);
     wait_for("the change", || by_token.call(&MetadataRequest::default()).err());
     assert!(tokens::login(&nodes[2], &token).is_none());
+    assert_eq!(alter(&mut root, "ann", Some("another's")), Code::None);
+    wait_for("the change", || login(&nodes[2], "ann", "another's"));
+    assert!(idle.call(&MetadataRequest::default()).is_err());
     stop(nodes);
 }

@@ -93,7 +93,7 @@ impl Challenged {
         if !acts_as.is_empty() && acts_as != user {
             return Err(AuthError::impersonation(mechanism, &user, &acts_as));
         }
-        let decoy = decoy(mechanism, &user);
+        let decoy = decoy(mechanism, &user, is_token, credentials);
         let stored = if is_token { None } else { stored(mechanism, &user, credentials) };
         let ScramCredential { salt, iterations, .. } = stored.clone().unwrap_or(decoy);
         let nonce = format!("{client_nonce}{server_nonce}");
@@ -162,7 +162,9 @@ impl Challenged {
             owner.principal.is_token_authenticated = true;
             (Some(derived), owner.principal, Some(owner.expiry_ms))
         } else {
-            (self.credential(credentials, now_ms), Principal::user(&self.user), None)
+            let mut principal = Principal::user(&self.user);
+            principal.login_salt = Some(self.salt[..].into());
+            (self.credential(credentials, now_ms), principal, None)
         };
         let stored_key = known.as_ref().map_or(&[0; 32][..], |known| &known.stored_key[..]);
         let transcript = format!("{},{}", self.transcript, last.without_proof);
@@ -187,7 +189,8 @@ pub(in crate::sasl) fn is_password(
     password: &str,
     credentials: &dyn Credentials,
 ) -> bool {
-    let known = stored(mechanism, user, credentials).unwrap_or_else(|| decoy(mechanism, user));
+    let decoy = decoy(mechanism, user, false, credentials);
+    let known = stored(mechanism, user, credentials).unwrap_or(decoy);
     let given = ScramCredential::from_password(mechanism, password, &known.salt, known.iterations);
     given.stored_key.ct_eq(&known.stored_key).into()
 }
@@ -200,10 +203,18 @@ fn stored(
     credentials.scram(user, mechanism).filter(|known| known.iterations >= MIN_ITERATIONS)
 }
 
-/// A credential that no password matches. Its salt is constant for a name while the process runs.
-fn decoy(mechanism: ScramMechanism, user: &str) -> ScramCredential {
-    static KEY: LazyLock<[u8; 32]> = LazyLock::new(random_bytes);
-    let salt = base36(&mechanism.hmac(&*KEY, user)).into_bytes();
+/// A credential that no password matches. Like a real salt, its salt is the same on every node and
+/// after a restart, and differs from the one that a token of this name gets.
+fn decoy(
+    mechanism: ScramMechanism,
+    name: &str,
+    is_token: bool,
+    credentials: &dyn Credentials,
+) -> ScramCredential {
+    /// Serves until the metadata have a key.
+    static OWN_KEY: LazyLock<[u8; 32]> = LazyLock::new(random_bytes);
+    let key = credentials.decoy_key().map_or(&OWN_KEY[..], str::as_bytes);
+    let salt = base36(&mechanism.hmac(key, &format!("{is_token},{name}"))).into_bytes();
     let (stored_key, server_key) = (Vec::new(), Vec::new());
     ScramCredential { salt, stored_key, server_key, iterations: MIN_ITERATIONS }
 }

@@ -233,13 +233,31 @@ fn allowing_unclean_elections_starts_them() {
 }
 
 #[test]
+fn a_leader_stores_a_decoy_key_once_there_is_a_scram_user() {
+    use crate::metadata::image::StoredCredential;
+    use crate::metadata::security::{CredentialChange, SecurityCommand};
+    let decoy_key = Some(vec![0xab].into());
+    let mut rig = Rig::active(ControllerSettings { decoy_key, ..settings() });
+    assert_eq!(rig.image().decoy_key(), None);
+    let ([salt, stored_key, server_key], user) = (Default::default(), "a".into());
+    let new =
+        StoredCredential { user, mechanism: 1, salt, stored_key, server_key, iterations: 4096 };
+    let changes = vec![CredentialChange::Set(new)];
+    rig.admin(Command::Security(SecurityCommand::AlterCredentials(changes)));
+    rig.wait(1);
+    assert_eq!(rig.image().decoy_key(), Some("ab"));
+}
+
+#[test]
 fn every_leader_removes_expired_delegation_tokens() {
     use crate::metadata::security::{NewToken, SecurityCommand};
     let mut rig = Rig::active(ControllerSettings { token_check_ms: 1_000, ..settings() });
     for (id, period_ms) in [("expired", 1), ("valid", i64::MAX)] {
         let (id, owner, requester) = (id.into(), "User:a".into(), "User:a".into());
         let (renewers, now, lifetime_ms) = (Vec::new(), Timestamp(0), i64::MAX);
-        let token = NewToken { id, owner, requester, renewers, now, lifetime_ms, period_ms };
+        let login_salt = None;
+        let token =
+            NewToken { id, owner, requester, login_salt, renewers, now, lifetime_ms, period_ms };
         rig.admin(Command::Security(SecurityCommand::CreateToken(Box::new(token))));
     }
     rig.fail_over();
