@@ -128,13 +128,30 @@ impl Leader {
             }
             Eviction::poll(&mut self.eviction, v)
         });
-        if let Some(manifest) = manifest.filter(|_| self.writer.is_settled()) {
+        let may_sweep = self.writer.is_settled() && !self.owes_positions(v);
+        if let Some(manifest) = manifest.filter(|_| may_sweep) {
             let is_pending = |name| self.uploader.as_ref().is_some_and(|one| one.holds(name));
             troubles.attempt(Duty::Sweep, v, |v| self.sweeper.poll(manifest, is_pending, v));
         }
         if v.log().awaits_start() {
             v.wake_in(POLL_MS);
         }
+    }
+
+    /// Whether this leader has yet to upload positions. An orphan may have their only copy, in
+    /// which a restore finds the newest groups.
+    fn owes_positions(&self, v: &Visit<'_, '_>) -> bool {
+        if v.policy.delay_ms() == 0 {
+            return false;
+        }
+        let log = v.log();
+        let due = self.schedule.target().max(log.epoch_start().min(policy::stable(log)));
+        let is_stored = match self.uploader.as_deref() {
+            Some(copy) if copy.is_replacement() => copy.is_ready(),
+            Some(uploader) => uploader.stored_until() >= due,
+            None => self.agrees() && self.manifest().is_some_and(|one| one.log.end >= due),
+        };
+        !is_stored || log.is_behind_epoch_start()
     }
 
     fn agrees(&self) -> bool {

@@ -180,7 +180,7 @@ impl Uploader {
     }
 
     /// Whether the stored objects make a prefix.
-    fn is_ready(&self) -> bool {
+    pub(super) fn is_ready(&self) -> bool {
         let end = self.stored_until();
         end >= self.horizon
             && if self.is_replacement { end >= self.target } else { !self.stored.is_empty() }

@@ -81,6 +81,32 @@ fn positions_that_no_leader_lasts_long_enough_to_save_are_late() {
 }
 
 #[test]
+fn unlisted_positions_stay_until_a_new_leader_has_uploaded_them_again() {
+    for name in [CONSUMER_OFFSETS, SHARE_GROUP_STATE] {
+        let (mut node, positions) = with_topic(name);
+        let stored = |node: &Node| {
+            let found = node.store.objects.keys().filter_map(|key| match keys::parse(key) {
+                Some(keys::Key::Object(_, name)) => Some(name.epoch.0),
+                _ => None,
+            });
+            Vec::from_iter(found)
+        };
+        node.write_to(positions, 1);
+        node.run(BACKUP_MS + 1_000);
+        assert_eq!(stored(&node), [0], "{name}");
+        node.refused = Some(".log");
+        let (leader_epoch, state) = (LeaderEpoch(1), state(positions, 1, &[1], &[1]));
+        let state = PartitionRecord { leader_epoch, partition_epoch: 1, ..state };
+        node.cluster.publish(&[Record::Partition(state)]);
+        node.run(5_000);
+        assert_eq!(stored(&node), [0], "{name}");
+        node.refused = None;
+        node.run(5_000);
+        assert_eq!(stored(&node), [1], "{name}");
+    }
+}
+
+#[test]
 fn a_pruned_share_state_stays_in_its_copy_until_a_newer_copy_is_listed() {
     let (mut node, partition) = with_topic(SHARE_GROUP_STATE);
     node.write_to(partition, 1);

@@ -66,6 +66,8 @@ struct Node {
     requests: Vec<Operation>,
     /// The numbers of the requests that fail.
     faults: (Range<usize>, Fault),
+    /// Writes of keys with this ending fail too.
+    refused: Option<&'static str>,
     is_hanging: bool,
     next_key: u8,
 }
@@ -103,6 +105,7 @@ impl Node {
             store: MemoryStore::default(),
             requests: Vec::new(),
             faults: (0..0, Fault::Refused),
+            refused: None,
             is_hanging: false,
             next_key: 0,
         };
@@ -198,7 +201,10 @@ impl Node {
     fn perform(&mut self, StoreRequest { id, operation }: StoreRequest) {
         let (number, (failing, fault)) = (self.requests.len(), self.faults.clone());
         let error = Err(StoreError::Unavailable(Outage::Unreachable, "no route".into()));
+        let is_refused =
+            |end| matches!(&operation, Operation::Put { key, .. } if key.ends_with(end));
         let result = match fault {
+            _ if self.refused.is_some_and(is_refused) => error,
             _ if !failing.contains(&number) => self.store.perform(&operation),
             Fault::Unconfirmed => self.store.perform(&operation).and(error),
             Fault::Refused | Fault::Late(_) => error,
