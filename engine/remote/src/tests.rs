@@ -272,9 +272,13 @@ fn the_end_state_is_the_same_however_objects_are_cut() {
     );
     assert_eq!(index.locate_time(Timestamp(10), Offset(0)), Some(1));
     assert_eq!((index.span(1, 0), index.span(1, u64::MAX)), (1..2, 1..3));
+    let unlisted = |bytes: &[u8]| object::verify_unlisted(name(1), &Bytes::copy_from_slice(bytes));
+    assert_eq!(unlisted(&bytes), Ok(batches.concat().into()));
     for at in 0..bytes.len() {
+        assert!(unlisted(&bytes[..at]).is_err(), "{at}");
         bytes[at] ^= 1;
         assert_eq!(object::verify(&whole.object, &bytes), Err(Malformed::Checksum), "{at}");
+        assert!(unlisted(&bytes).is_err(), "{at}");
         bytes[at] ^= 1;
     }
 }

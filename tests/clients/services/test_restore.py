@@ -83,6 +83,12 @@ def contents(node):
     return found | {topic: records(node, topic) for topic in TOPICS} | {"offset": offset}
 
 
+def saved_groups(report):
+    """The numbers of groups and queues, or zeros while some are newer than the saved positions."""
+    starts_over = any("start over" in line for line in report["changed"])
+    return [0, 0] if starts_over else [report["groups"], report["queues"]]
+
+
 def await_backup(node, spare):
     """Until the dry run of an empty node shows a quota and a group that are made last."""
     topics = [row["name"] for row in ask(node, "topic", "list")["topics"] if not row["internal"]]
@@ -98,8 +104,7 @@ def await_backup(node, spare):
         if done.returncode:
             return done.stderr
         report = json.loads(done.stdout)
-        groups = report["groups"] + report["queues"]
-        return ends(report["topics"], "end_offset"), report["quotas"], groups
+        return ends(report["topics"], "end_offset"), report["quotas"], sum(saved_groups(report))
 
     described = [ask(node, "topic", "describe", topic) for topic in topics]
     counts = [len(ask(node, kind, "list")[f"{kind}s"]) for kind in ("quota", "group")]
@@ -141,7 +146,7 @@ def test_a_node_through_damage_and_a_kill(site):
 
     untouched = files(store)
     has(new.cli(*RESTORE, "--dry-run"), "would restore 5 topics, 2 groups, 1 queue, 1 user",
-        "may skip its restored records")
+        "began in the last backup interval")
     new.cli("topic", "create", "early")
     has(refused(new, *RESTORE), "not empty", "early")
     expect(files(store), untouched, "the store")
@@ -182,6 +187,34 @@ def test_a_shorter_default_retention(site):
     fill(new, "later", "a")
     eventually(lambda: earliest(new, "later"), 1, "the start of a new topic")
     expect(records(new, "plain"), before, "the restored records")
+
+
+def test_groups_that_are_newer_than_the_saved_positions(site):
+    """A start uploads every log, and the positions would count only two hours later."""
+    own = settings(site, "young") | {"remote.log.backup.interval.ms": 3_600_000}
+    old, new = site.node("young-old", own), site.node("young-new", own)
+    old.cli("topic", "create", "plain", "--partitions", "1")
+    fill(old, "plain", "a")
+    old.cli("group", "reset", "jobs", "--type", "share", "--topic", "plain", "--to", "latest")
+    fill(old, "plain", "bc")
+    expect(work(old, "plain", "-n", "1", group="jobs"), ["b"], "the first job")
+    old.cli("group", "reset", "readers", "--topic", "plain", "--to", "latest")
+    old.kill()
+    old.start()
+
+    def saved():
+        done = new.attempt(*RESTORE, "--dry-run", "-o", "json")
+        if done.returncode:
+            return done.stderr
+        report = json.loads(done.stdout)
+        ends = [topic["partitions"][0]["end_offset"] for topic in report["topics"]]
+        return 3 in ends, report["groups"], report["queues"]
+
+    eventually(saved, (True, 1, 1), "the backup")
+    old.kill()
+    has(new.cli(*RESTORE), "start over", "jobs, readers")
+    expect(ask(new, "group", "describe", "readers")["partitions"][0]["committed"], 0, "the offset")
+    expect(work(new, "plain", "-n", "2", group="jobs"), ["b", "c"], "the jobs")
 
 
 def initialize(node, producer=-1, epoch=-1):
@@ -478,7 +511,7 @@ def test_open_ends(site):
     def saved():
         report = ask(new, *RESTORE, "--dry-run")
         ends = [topic["partitions"][0]["end_offset"] for topic in report["topics"]]
-        return [*ends, report["groups"], report["queues"]]
+        return [*ends, *saved_groups(report)]
 
     eventually(saved, [3, 2, before["table"][-1][1] + 2, 2, 1, 1], "the backup")
     old.kill()

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use bytes::{BufMut, Bytes};
 use corelog_base::id::{Offset, ProducerId, Timestamp};
-use corelog_base::little_endian::put_list;
+use corelog_base::little_endian::{Fields, put_list};
 use corelog_base::producer::AbortedTransaction;
 
 use crate::frame::{Format, Malformed};
@@ -51,6 +51,15 @@ impl Index {
                 }
             });
         })
+    }
+
+    /// If `bytes` begin with an index, its end offset and the bytes after it. Verifies nothing.
+    pub(super) fn skip(bytes: &[u8]) -> Option<(Offset, &[u8])> {
+        let mut f = Fields::new(bytes.strip_prefix(FORMAT.0)?);
+        let _version = f.u8()?;
+        let ends = f.list(|f| f.i64().zip(f.take(16)).map(|(end, _)| Offset(end)))?;
+        let (_aborted, _crc) = (f.list(|f| f.take(32))?, f.u32()?);
+        Some((*ends.last()?, f.rest()))
     }
 
     /// Reads and verifies the bytes of [`ObjectRef::index_range`].

@@ -156,12 +156,10 @@ impl fmt::Display for Restored {
             ..0 => writeln!(f)?,
             ms => writeln!(f, "; the cluster was last seen at {}", time(Some(ms)))?,
         }
-        writeln!(f, "lost: unsaved offset commits, group members and transactional ids")?;
         write!(
             f,
-            "lost: the positions of groups and queues that began to read a partition in the last \
-             three to five backup intervals. They may skip its restored records: before they \
-             start, check `corelog group describe`, and set missing ones with `corelog group reset`"
+            "lost: unsaved offset commits, group members and transactional ids, and groups and \
+             queues that began in the last backup interval"
         )
     }
 }

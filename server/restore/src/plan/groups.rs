@@ -7,12 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use corelog_base::id::{Offset, ProducerId, TopicPartition};
 use corelog_base::record::compress::MAX_DECOMPRESSED;
-use corelog_base::record::{Marker, Record, Records, TransactionEnd, split};
+use corelog_base::record::{BatchHeader, Marker, Record, Records, TransactionEnd, split};
 use corelog_coordinator::group::record::{self as group, Committed, OffsetKey};
 use corelog_coordinator::share::ShareKey;
 use corelog_coordinator::share::state::Backup;
 use corelog_coordinator::share::state::record::{self as share, Progress};
 use corelog_metadata::mirror::is_reserved_group;
+use corelog_remote::manifest::RemoteLog;
 
 use super::some;
 use super::topics::Planned;
@@ -39,6 +40,8 @@ pub(crate) struct Positions {
     pub(crate) lowered: Vec<String>,
     /// The groups with an offset below a restored start.
     pub(crate) raised: BTreeSet<String>,
+    /// The groups and queues that began to read a partition after the saved positions.
+    pub(crate) restarted: BTreeSet<String>,
 }
 
 impl Positions {
@@ -50,6 +53,7 @@ impl Positions {
             found.shares.extend(one.shares);
             lowered.extend(one.lowered);
             found.raised.extend(one.raised);
+            found.restarted.extend(one.restarted);
         }
         found.lowered.extend(lowered);
         let mut groups =
@@ -72,6 +76,13 @@ impl Positions {
             let names = some(&Vec::from_iter(&found.raised));
             report.changed.insert(format!("offsets are raised to the restored starts: {names}"));
         }
+        if !found.restarted.is_empty() {
+            report.changed.insert(format!(
+                "groups and queues that are newer than the saved positions start over, a group at \
+                 the first record and a queue where it began: {}",
+                some(&Vec::from_iter(&found.restarted))
+            ));
+        }
         found
     }
 }
@@ -88,18 +99,10 @@ impl Replay {
             if let Some(marker) = Marker::of(&header, &batch) {
                 self.end(header.producer_id, marker.end);
             }
-            if header.is_control() || header.count() == 0 {
-                continue;
-            }
-            let records = Records::open(&header, &batch, MAX_DECOMPRESSED);
-            let records = records.map_err(|why| why.to_string())?;
-            for record in records.iter() {
-                let record = record.map_err(|why| why.to_string())?;
-                if record.offset >= start {
-                    self.record(&record, header.is_transactional().then_some(header.producer_id))
-                        .map_err(|why| format!("offset {}: {why}", record.offset))?;
-                }
-            }
+            let within = header.is_transactional().then_some(header.producer_id);
+            each_record(&header, &batch, |record| {
+                if record.offset >= start { self.record(record, within) } else { Ok(()) }
+            })?;
         }
         Ok(())
     }
@@ -138,12 +141,8 @@ impl Replay {
     pub(crate) fn positions(self, topics: &[Planned]) -> Positions {
         let mut positions = Positions::default();
         for (key, (_, committed)) in self.offsets {
-            let at = topics.binary_search_by(|topic| topic.name().cmp(&key.topic));
-            let (Some(mut committed), Ok(at)) = (committed, at) else { continue };
-            let topic = &topics[at];
-            let log = usize::try_from(key.partition).ok().and_then(|index| topic.logs.get(index));
-            let is_same_topic = *committed.topic.get_or_insert(topic.id) == topic.id;
-            let Some(log) = log.filter(|_| is_same_topic) else { continue };
+            let Some(mut committed) = committed else { continue };
+            let Some(log) = log_of(&key, &mut committed, topics) else { continue };
             // The checkpoints and marks of mirrors are offsets at their sources.
             let is_local = !is_reserved_group(key.group.as_str());
             if is_local && committed.offset > log.end {
@@ -156,10 +155,8 @@ impl Replay {
             positions.offsets.push((key, committed));
         }
         if let Some(shares) = self.shares {
-            let logs = BTreeMap::from_iter(topics.iter().map(|topic| (topic.id, &topic.logs)));
-            let end = |one: TopicPartition| {
-                logs.get(&one.topic)?.get(one.index.0 as usize).map(|log| log.end)
-            };
+            let restored = restored_log(topics);
+            let end = |one| restored(one).map(|log| log.end);
             positions.shares = shares.lowered(end);
             let whole = shares.lowered(|one| end(one).map(|_| Offset(i64::MAX)));
             let changed = whole.iter().zip(&positions.shares).filter(|(old, new)| old.1 != new.1);
@@ -167,4 +164,40 @@ impl Replay {
         }
         positions
     }
+}
+
+/// Passes the records of a batch to `take`, unless they are markers.
+pub(super) fn each_record(
+    header: &BatchHeader,
+    batch: &Bytes,
+    mut take: impl FnMut(&Record<'_>) -> Result<(), group::DecodeError>,
+) -> Result<(), String> {
+    if header.is_control() || header.count() == 0 {
+        return Ok(());
+    }
+    let records = Records::open(header, batch, MAX_DECOMPRESSED).map_err(|why| why.to_string())?;
+    for record in records.iter() {
+        let record = record.map_err(|why| why.to_string())?;
+        take(&record).map_err(|why| format!("offset {}: {why}", record.offset))?;
+    }
+    Ok(())
+}
+
+/// The restored log that a commit is for. A commit without a topic id gets that of its topic.
+pub(super) fn log_of<'a>(
+    key: &OffsetKey,
+    committed: &mut Committed,
+    topics: &'a [Planned],
+) -> Option<&'a RemoteLog> {
+    let topic = &topics[topics.binary_search_by(|topic| topic.name().cmp(&key.topic)).ok()?];
+    let is_same_topic = *committed.topic.get_or_insert(topic.id) == topic.id;
+    topic.logs.get(usize::try_from(key.partition).ok()?).filter(|_| is_same_topic)
+}
+
+/// Finds the restored log of a partition.
+pub(super) fn restored_log<'a>(
+    topics: &'a [Planned],
+) -> impl Fn(TopicPartition) -> Option<&'a RemoteLog> {
+    let logs = BTreeMap::from_iter(topics.iter().map(|topic| (topic.id, &topic.logs[..])));
+    move |one| logs.get(&one.topic).copied()?.get(one.index.0 as usize)
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod batches;
 pub(crate) mod groups;
+pub(crate) mod newcomers;
 pub(crate) mod ownership;
 pub(crate) mod retention;
 pub(crate) mod settings;

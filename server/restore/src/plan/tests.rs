@@ -7,6 +7,7 @@ use corelog_base::id::{
     LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Timestamp, TopicId,
     TopicPartition,
 };
+use corelog_base::record::batch::stamp;
 use corelog_base::record::{
     BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd, split,
 };
@@ -28,6 +29,7 @@ use corelog_remote::object::Outcome;
 
 use super::batches::{markers, next_run};
 use super::groups::{Positions, Replay};
+use super::newcomers::Newcomers;
 use super::ownership::{Stage, last_seen_ms, must_take, stage};
 use super::retention::{Defaults, missing};
 use super::settings::{Settings, config, grant};
@@ -413,6 +415,94 @@ fn share_state_stops_at_the_end() {
             let joined = Positions::join(vec![part], &mut report);
             assert_eq!([joined.shares.len(), report.queues, 1 - report.lost.len()], [kept; 3]);
         }
+    }
+}
+
+/// A record for partition 0 of `t`. `p` commits, `o` commits for another topic id, `m` is a
+/// mirror's commit and `x` a deletion. A queue has its first snapshot `I`, later ones `S`, updates
+/// `U` and a deletion `X`.
+fn position(kind: &str, number: i64) -> (Bytes, Option<Bytes>) {
+    if kind == kind.to_lowercase() {
+        let group = if kind == "m" { GROUP } else { "g" }.into();
+        let key = OffsetKey { group, topic: "t".into(), partition: 0 };
+        let value =
+            Committed { topic: (kind == "o").then_some(TopicId([8; 16])), ..commit(number) };
+        let stored = group::Record::Offset(key, (kind != "x").then_some(value)).encode();
+        return (stored.key, stored.value);
+    }
+    let partition = TopicPartition { topic: ID, index: PartitionIndex(0) };
+    let (key, time) = (ShareKey { group: "q".into(), partition }, Timestamp(1));
+    let progress = Progress {
+        snapshot_epoch: i32::from(kind != "I"),
+        leader_epoch: LeaderEpoch(0),
+        log_epoch: None,
+        start: Offset(number),
+        delivery_complete_count: 0,
+        batches: Vec::new(),
+    };
+    if kind == "U" {
+        return share::Record::Update(key, progress).encode();
+    }
+    let snapshot = share::Snapshot { state_epoch: 1, created: time, written: time, progress };
+    share::Record::Snapshot(key, (kind != "X").then_some(snapshot)).encode()
+}
+
+#[test]
+fn what_is_newer_than_the_saved_positions_starts_over() {
+    let mut topics = [planned("t", "", Purpose::Backup)];
+    topics[0].logs[0].start = Offset(3);
+    // `@` continues at another offset, and `e` in another epoch.
+    for (listed, unlisted, expected, is_named) in [
+        ("", "p7 p9", Some(3), true),
+        ("p5", "p9", Some(5), false),
+        ("p5", "x0", Some(5), false),
+        ("p5 x0", "p9", Some(3), true),
+        ("o5", "p9", Some(3), true),
+        ("", "o9", None, false),
+        ("", "m9", None, false),
+        ("", "p7 x0", None, false),
+        ("", "p7 x0 @0 p7", None, false),
+        ("p5 x0", "@0 p5", None, false),
+        ("p5 x0", "e1 @0 p5", Some(3), true),
+        ("", "I-1 U-1 U6 U8 S9", Some(6), true),
+        ("", "I6 U8 S5 U9", Some(5), true),
+        ("", "I-1 U99", Some(10), true),
+        ("", "I-1", None, false),
+        ("", "I-1 U6 X0", None, false),
+        ("", "S8 U9", Some(3), true),
+        ("", "I-1 @2 U8", Some(3), true),
+        ("I-1", "U6 U8", Some(6), true),
+        ("I-1 U6", "U8", Some(6), false),
+    ] {
+        let (mut log, mut epoch) = (RemoteLog::default(), LeaderEpoch(0));
+        let mut encode = |steps: &str, log: &mut RemoteLog| {
+            let mut all = Vec::new();
+            for (kind, number) in steps.split_whitespace().map(|step| step.split_at(1)) {
+                match (kind, number.parse::<i32>().expect("a number")) {
+                    ("@", offset) => log.end = Offset(offset.into()),
+                    ("e", number) => epoch = LeaderEpoch(number),
+                    (_, number) => {
+                        let ((key, value), at) = (position(kind, number.into()), all.len());
+                        all.extend(batch(0, None, &key, value.as_deref()));
+                        stamp(&mut all[at..], log.end, epoch);
+                        (log.epochs, log.end) = (vec![(epoch, Offset::ZERO)], log.end.plus(1));
+                    }
+                }
+            }
+            Bytes::from(all)
+        };
+        let has_shares = unlisted.starts_with(char::is_uppercase);
+        let mut replay = if has_shares { Replay::of_shares() } else { Replay::default() };
+        replay.add(&encode(listed, &mut log), Offset::ZERO).expect("valid records");
+        let mut newcomers = Newcomers::after(&log, replay.positions(&topics), has_shares);
+        newcomers.add(&encode(unlisted, &mut log)).expect("valid records");
+        let mut report = Report::default();
+        let Positions { offsets, shares, .. } =
+            Positions::join(vec![newcomers.positions(&topics)], &mut report);
+        let found = offsets.iter().map(|one| one.1.offset.0);
+        let found = Vec::from_iter(found.chain(shares.iter().map(|one| one.1.start.0)));
+        let named = report.changed.iter().any(|line| line.contains("start over"));
+        assert_eq!((found, named), (Vec::from_iter(expected), is_named), "{listed}; {unlisted}");
     }
 }
 

@@ -26,6 +26,7 @@ use super::context::{Context, all};
 use super::objects::{Object, Source};
 use crate::error::{Error, Result, check};
 use crate::plan::groups::{Positions, Replay};
+use crate::plan::newcomers::Newcomers;
 use crate::plan::topics::Planned;
 
 /// Partitions in one request.
@@ -46,18 +47,21 @@ async fn replay(source: Source<'_>, topics: &[Planned]) -> Result<Positions> {
     let has_shares = source.topic.name() == SHARE_GROUP_STATE;
     let mut replay = if has_shares { Replay::of_shares() } else { Replay::default() };
     let (mut read, mut open) = (source.log.start, Vec::<Outcome>::new());
+    let unknown =
+        |why| Error::Final(format!("{}: {why}; use the lost cluster's release", source.name()));
     let take = async |object: Object| {
         if read < object.offsets.start {
             open.iter().for_each(|one| replay.end(one.producer, one.marker.end));
         }
         (read, open) = (object.offsets.end, object.open);
-        replay.add(&object.batches, source.log.start).map_err(|why| {
-            Error::Final(format!("{}: {why}; use the lost cluster's release", source.name()))
-        })
+        replay.add(&object.batches, source.log.start).map_err(unknown)
     };
-    source.download(&source.objects().await?, take).await?;
+    let listed = source.objects().await?;
+    source.download(&listed, take).await?;
     open.iter().for_each(|one| replay.end(one.producer, one.marker.end));
-    Ok(replay.positions(topics))
+    let mut newcomers = Newcomers::after(source.log, replay.positions(topics), has_shares);
+    source.download_unlisted(&listed, |batches| newcomers.add(batches).map_err(unknown)).await?;
+    Ok(newcomers.positions(topics))
 }
 
 pub(super) async fn write(cx: &Context, positions: Positions) -> Result<()> {

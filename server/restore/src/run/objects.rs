@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use corelog_base::id::{Offset, TopicPartition};
+use corelog_remote::keys::Key;
 use corelog_remote::manifest::{ObjectRef, RemoteLog};
 use corelog_remote::object::{self, EndState, Outcome};
 use corelog_remote::store::{Excess, Operation};
@@ -114,6 +115,33 @@ impl<'a> Source<'a> {
                 take(object).await?;
                 self.cx.advance(bytes);
             }
+        }
+        Ok(())
+    }
+
+    /// Passes the batches of a coordinator's other objects to `take`, in the order of their bases.
+    pub(super) async fn download_unlisted(
+        self,
+        listed: &[ObjectRef],
+        mut take: impl FnMut(&Bytes) -> Result<()>,
+    ) -> Result<()> {
+        let (bucket, last_epoch) = (Bucket(self.cx), self.log.epochs.last().map(|last| last.0));
+        let loss = format!("the newest groups and queues of {}", self.name());
+        for (key, length) in bucket.list(&keys::folder(self.partition)).await? {
+            let Some(Key::Object(_, name)) = keys::parse(&key) else { continue };
+            let is_listed = listed.binary_search_by_key(&name, |one| one.name).is_ok();
+            if is_listed || Some(name.epoch) < last_epoch {
+                continue;
+            }
+            let _memory = self.cx.memory.acquire_many(length.min(MEMORY_BYTES.into()) as u32).await;
+            let decode = |bytes: Bytes| object::verify_unlisted(name, &bytes);
+            let batches = match bucket.get(&key).await?.map(|bytes| decode(bytes?)) {
+                Some(Ok(batches)) => Some(batches),
+                Some(Err(_)) => bucket.read(Operation::get(key, None), &loss, decode).await?,
+                // A leader that still runs has swept it.
+                None => None,
+            };
+            batches.iter().try_for_each(&mut take)?;
         }
         Ok(())
     }
