@@ -22,11 +22,10 @@ HOME = cache("sql")
 INSTALLER = Installer(HOME)
 CONNECTOR, GATEWAY = PINS["maven"]["flink-kafka"]
 AVRO = f"org.apache.flink:flink-sql-avro-confluent-registry:{GATEWAY.split(':')[2]}"
-SOURCES = sorted((LIB / "flink").glob("*.java"))
 HOST = "127.0.0.1"
 # Each job runs in the shell's process.
 LOCAL = {
-    "execution.target": "local", "execution.attached": True, "parallelism.default": 1,
+    "execution.target": "corelog-local", "execution.attached": True, "parallelism.default": 1,
     "rest.address": HOST, "jobmanager.rpc.address": HOST, "jobmanager.bind-host": HOST,
     "taskmanager.host": HOST, "taskmanager.bind-host": HOST,
     "metrics.reporter.late.factory.class": "corelog.flink.LateRecords",
@@ -112,24 +111,30 @@ def format_libraries() -> list[Path]:
     return sorted(INSTALLER.maven("flink-format-libraries", ["slf4j-api"]).glob("*.jar"))
 
 
-def format_class_path() -> str:
-    """What the format needs outside Flink's shell."""
-    jars = [*format_libraries(), maven(CONNECTOR), INSTALLER.maven("flink-api") / "*"]
+def for_javac(jars: list[Path]) -> str:
+    """A class path without wildcards."""
     return ":".join(str(it) for jar in jars for it in sorted(jar.parent.glob(jar.name)))
 
 
-def own_jar(name: str, pattern: str, service: str, providers: list[str]) -> Path:
-    """A jar with those classes of flink/ whose files match the pattern."""
-    class_path = format_class_path()
-    pin = class_path + "".join(source.read_text() for source in SOURCES)
-    classes = INSTALLER.install("flink-format", pin, lambda directory: [
-        *JAVAC, "-cp", class_path, "-d", directory, *SOURCES])
-    jar, partial = classes / name, classes / f"{os.getpid()}.partial"
+def format_class_path() -> str:
+    """What the format needs outside Flink's shell."""
+    return for_javac([*format_libraries(), maven(CONNECTOR), INSTALLER.maven("flink-api") / "*"])
+
+
+def own_jar(name: str, file: str, folder: str, class_path: str,
+            services: dict[str, list[str]]) -> Path:
+    """Compiles the sources of a folder into a jar with the providers of these services."""
+    sources = sorted((LIB / folder).glob("*.java"))
+    pin = class_path + "".join(source.read_text() for source in sources)
+    classes = INSTALLER.install(name, pin, lambda directory: [
+        *JAVAC, "-cp", class_path, "-d", directory, *sources])
+    jar, partial = classes / file, classes / f"{os.getpid()}.partial"
     if not jar.exists():
         with zipfile.ZipFile(partial, "w") as archive:
-            archive.writestr(f"META-INF/services/org.apache.flink.{service}",
-                             "".join(f"corelog.flink.{provider}\n" for provider in providers))
-            for path in classes.rglob(pattern):
+            for service, providers in services.items():
+                archive.writestr(f"META-INF/services/org.apache.flink.{service}",
+                                 "".join(f"corelog.flink.{provider}\n" for provider in providers))
+            for path in classes.rglob("*.class"):
                 archive.write(path, path.relative_to(classes))
         partial.rename(jar)
     return jar
@@ -137,14 +142,17 @@ def own_jar(name: str, pattern: str, service: str, providers: list[str]) -> Path
 
 def install_format() -> Path:
     """The jar of the formats `corelog-registry` and `corelog-json`."""
-    return own_jar("corelog-registry.jar", "*.class", "table.factories.Factory",
-                   ["RegistryFormat", "JsonFormat"])
+    return own_jar("flink-format", "corelog-registry.jar", "flink", format_class_path(),
+                   {"table.factories.Factory": ["RegistryFormat", "JsonFormat"]})
 
 
-def install_reporter() -> Path:
-    """Flink looks for reporters on its own class path, and not in the jars of a job."""
-    return own_jar("corelog-late-records.jar", "LateRecords*.class",
-                   "metrics.reporter.MetricReporterFactory", ["LateRecords"])
+def install_shell() -> Path:
+    """Flink looks for these services on its own class path, and not in the jars of a job."""
+    return own_jar("flink-shell", "corelog-shell.jar", "flink/shell", for_javac(install_flink()), {
+        "metrics.reporter.MetricReporterFactory": ["LateRecords"],
+        "core.execution.PipelineExecutorFactory": ["Targets"],
+        "client.deployment.ClusterClientFactory": ["Targets$Cluster"],
+        "table.factories.Factory": ["ExactTimes"]})
 
 
 def jars_for(text: str, given: list[Path]) -> list[Path]:
@@ -186,17 +194,17 @@ def statements(path: Path) -> str:
     return text + ("\n" if not code or code.endswith(";") else "\n;\n")
 
 
-def configuration(chosen: argparse.Namespace, is_bounded: bool) -> dict[str, object]:
+def configuration(chosen: argparse.Namespace) -> dict[str, object]:
     # The shell's own gateway listens at the bind address too.
     settings: dict[str, object] = {"rest.bind-address": HOST, "table.local-time-zone": "UTC",
-                                   "sql-client.execution.result-mode": "tableau"}
+                                   "sql-client.execution.result-mode": "tableau",
+                                   "sql-gateway.endpoint.type": "corelog"}
     if chosen.flink:
         host, port = chosen.flink
-        settings |= {"execution.target": "remote", "rest.address": host, "rest.port": port}
+        settings |= {"execution.target": "corelog-remote", "rest.address": host, "rest.port": port}
     else:
         # A local job ends with the shell, so a file must wait for each INSERT.
         settings |= LOCAL | {"table.dml-sync": bool(chosen.file)}
-        settings["metrics.reporter.late.bounded"] = is_bounded
     return settings | dict(chosen.settings)
 
 
@@ -235,8 +243,10 @@ def main() -> int:
     tables = describe(corelog, others)
     definitions = "".join(f"{table['ddl']}\n" for table in tables)
     try:
-        class_path = [*install_flink(), install_reporter()]
+        class_path = [*install_flink(), install_shell()]
         jars = jars_for(definitions + ("corelog-registry" if job is None else job), chosen.jar)
+        if chosen.flink:
+            jars.append(install_shell())
     except InstallError as error:
         sys.exit(f"sql: {error}")
     say(f"tables: {', '.join(table['topic'] for table in tables) or 'none'}")
@@ -248,7 +258,7 @@ def main() -> int:
             (scratch / name).write_text(text, encoding="utf-8")
             return str(scratch / name)
 
-        file("config.yaml", json.dumps(configuration(chosen, "--bounded" in others)))
+        file("config.yaml", json.dumps(configuration(chosen)))
         logging = file("log4j2.properties", LOGGING.format(HOME / "flink.log"))
         command = [
             "java", "-Dfile.encoding=UTF-8", f"-Djava.io.tmpdir={scratch}",

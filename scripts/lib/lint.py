@@ -146,7 +146,8 @@ def vet(files: list[str]) -> str:
 
 def javac(files: list[str]) -> str:
     flags = ["-Xlint:all,-options,-classfile,-path", "-Werror", "-d", "target/lint/classes"]
-    return failure(run(*installer.JAVAC, *flags, "-cp", sql.format_class_path(), *files))
+    class_path = f"{sql.format_class_path()}:{sql.for_javac(sql.install_flink())}"
+    return failure(run(*installer.JAVAC, *flags, "-cp", class_path, *files))
 
 
 def shellcheck(files: list[str]) -> str:

@@ -128,9 +128,10 @@ def test_every_kind_of_table_with_a_login(site):
 def windows_with_late_records(node):
     """Statements that count each minute, sort and join. The watermark follows each record, as in a
     long topic."""
+    times = "05:00", "05:10", "05:20", "00:10", "00:20"
     node.cli("topic", "create", "late", "--config", "retention.ms=-1")
     node.cli("produce", "late", "-f", "%T{iso} %v",
-             input="".join(f"2026-01-31T12:{at}Z x\n" for at in ("05:00", "00:10", "00:20")))
+             input="".join(f"2026-01-31T12:{at}Z x\n" for at in times))
     return """
         ALTER TABLE late SET ('scan.watermark.emit.strategy' = 'on-event',
           'scan.bounded.mode' = 'latest-offset');
@@ -156,7 +157,7 @@ def test_a_bounded_query_has_every_row_and_no_cut_value(site):
         ALTER TABLE prices MODIFY price DECIMAL(9, 2);
         SELECT price FROM prices WHERE price < 20;
         SELECT price FROM sampled WHERE price < 20;""", "--bounded", code=1)
-    expect(results(done.stdout), [[["1"], ["2"]], [["19.99"]]], "rows")
+    expect(results(done.stdout), [[["2"], ["3"]], [["19.99"]]], "rows")
     assert "`sampled`: `price`: 19.99 does not fit BIGINT" in done.stderr, done.stderr
     assert "MODIFY WATERMARK" not in done.stderr, done.stderr
     expect(node.cli("consume", "copy").split(), [first, first.replace(":1,", ":2,")], "the copy")
@@ -180,10 +181,11 @@ def test_json_schema_without_full_types_and_late_records(site):
         SELECT id, `it's`, score, ok, tags, home, born, seen, record_key FROM people;
         SELECT record_key, id FROM copy;
         SELECT id FROM odd;""", "--upsert", "copy", code=1)
-    expect(results(done.stdout), [[["1"]], [["a", str(PERSON["id"])], ["b", "7"]]], "rows")
-    assert "has dropped 2 late record(s)" in done.stderr, done.stderr
-    expect(sorted(re.findall(r"(\w+)\[\d+\] drops records that are late", done.stderr)),
-           ["IntervalJoin", "TemporalSort"], "operators without a count")
+    expect(results(done.stdout), [[["3"]], [["a", str(PERSON["id"])], ["b", "7"]]], "rows")
+    # The join's watermark waits for both inputs, so the first to arrive may have no late record.
+    for said in (r"WindowAggregate\S* has dropped 2", r"TemporalSort\S* has dropped 2",
+                 r"IntervalJoin\S* has had [234]"):
+        assert re.search(f"{said} late record", done.stderr), done.stderr
     assert "`odd-value`: `id`: 7.5 does not fit BIGINT" in done.stderr, done.stderr
     copy = node.cli("consume", "copy", "--decode", "value", "--registry", node.registry.url)
     expect(list(map(json.loads, copy.splitlines())), [PERSON, fine], "the copy")
@@ -227,7 +229,7 @@ def test_the_pages_remedies_for_bad_records(site):
     expect(producer.flush(60), 0, "unsent records")
     remedies = "".join(f"{it};\n" for it in re.findall(r"`(ALTER TABLE .*?)`", PAGE))
     done = sql(node, remedies + f"""
-        SELECT amount, `at`, EXTRACT(MILLISECOND FROM `at`), m['a'] FROM payments;
+        SELECT amount, `at`, EXTRACT(MILLISECOND FROM `at`), m['a'], ARRAY[`at`] FROM payments;
         CREATE TABLE plain WITH ('connector' = 'kafka', 'topic' = 'plain',
           'properties.bootstrap.servers' = '{node.bootstrap}', 'format' = 'corelog-json',
           'sink.delivery-guarantee' = 'at-least-once') AS
@@ -235,8 +237,7 @@ def test_the_pages_remedies_for_bad_records(site):
           x'ff' AS raw_bytes, DATE '2030-01-31' AS due,
           COLLECT('x') OVER (ORDER BY event_time) AS counts FROM payments;
         INSERT INTO payments SELECT 1, `at`, m FROM payments;""", "--bounded")
-    # Flink 2.2 prints a TIME without the milliseconds that it keeps.
-    expect(results(done.stdout), [[["0.1251", "00:00:01", "500", "7"]]], "rows")
+    expect(results(done.stdout), [[["0.1251", "00:00:01.5", "500", "7", "[00:00:01.5]"]]], "rows")
     copy = node.cli("consume", "payments", "--from", "2", "--decode", "value",
                     "--registry", node.registry.url)
     expect(json.loads(copy), {"amount": 1, "at": "00:00:01.500", "m": {"a": 7}}, "the copy")
@@ -255,7 +256,8 @@ def installed_copy(directory):
     script.install_flink()
     script.format_class_path()
     cache.mkdir(parents=True)
-    for stamp in set(script.HOME.glob("*.stamp")) - {script.HOME / "flink-format.stamp"}:
+    compiled = {script.HOME / f"flink-{name}.stamp" for name in ("format", "shell")}
+    for stamp in set(script.HOME.glob("*.stamp")) - compiled:
         shutil.copy(stamp, cache)
         (cache / stamp.stem).symlink_to(stamp.with_suffix(""))
     return directory / "corelog-sql", directory / "cache"
@@ -306,8 +308,12 @@ def test_a_job_on_a_cluster_outlives_an_installed_script(site):
             return None
 
         eventually(slots, 1, "Flink's slots", wait_s=300)
-        sql(node, "INSERT INTO sink SELECT n * 10 FROM source;", "source", "sink",
-            "--flink", cluster.url, program=program, XDG_CACHE_HOME=str(cache))
+        # The join has a counter of late records, whose class the cluster must get.
+        done = sql(node, """INSERT INTO sink SELECT a.n * 10 FROM source a JOIN source b
+            ON a.n = b.n AND a.event_time BETWEEN b.event_time - INTERVAL '1' HOUR AND b.event_time;
+            SHOW JOBS;""", "source", "sink",
+                   "--flink", cluster.url, program=program, XDG_CACHE_HOME=str(cache))
+        assert "insert-into_default_catalog" in done.stdout, done.stdout
         expect(set((site.directory / "usr").rglob("*")) - files, set(), "new files in the copy")
         assert (cache / "corelog/sql/flink-format/corelog-registry.jar").exists()
         node.cli("produce", "source", input='{"n": 2}')

@@ -1,11 +1,8 @@
 package corelog.flink;
 
-import java.util.HashSet;
 import java.util.IdentityHashMap;
 import java.util.Map;
 import java.util.Properties;
-import java.util.Set;
-import java.util.regex.Pattern;
 import org.apache.flink.metrics.Counter;
 import org.apache.flink.metrics.Metric;
 import org.apache.flink.metrics.MetricConfig;
@@ -16,19 +13,16 @@ import org.apache.flink.metrics.reporter.Scheduled;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/**
- * Logs how many late records each operator has dropped, which Flink itself only counts, and names
- * the operators that drop them without a count.
- */
+/** Logs how many late records each operator has had, which its metrics only count. */
 public final class LateRecords implements MetricReporterFactory, MetricReporter, Scheduled {
   private static final Logger LOG = LoggerFactory.getLogger(LateRecords.class);
-  private static final Pattern UNCOUNTED = Pattern.compile("(IntervalJoin|TemporalSort)\\b");
+  private static final String DROPPED = "{} has dropped {} late record(s) so far";
+  private static final String JOINED =
+      "{} has had {} late record(s) so far, whose matches may be missing";
 
-  private record Logged(String operator, long count) {}
+  private record Logged(String message, String operator, long count) {}
 
   private final Map<Counter, Logged> counters = new IdentityHashMap<>();
-  private final Set<String> named = new HashSet<>();
-  private boolean isBounded;
 
   @Override
   public MetricReporter createMetricReporter(Properties settings) {
@@ -36,9 +30,7 @@ public final class LateRecords implements MetricReporterFactory, MetricReporter,
   }
 
   @Override
-  public void open(MetricConfig settings) {
-    isBounded = settings.getBoolean("bounded", false);
-  }
+  public void open(MetricConfig settings) {}
 
   @Override
   public void close() {
@@ -50,11 +42,9 @@ public final class LateRecords implements MetricReporterFactory, MetricReporter,
   public synchronized void notifyOfAddedMetric(Metric metric, String name, MetricGroup group) {
     String operator = group.getAllVariables().getOrDefault("<operator_name>", "");
     if (metric instanceof Counter counter && name.endsWith("umLateRecordsDropped")) {
-      counters.put(counter, new Logged(operator, 0));
-    } else if (!isBounded && UNCOUNTED.matcher(operator).lookingAt() && named.add(operator)) {
-      LOG.warn("{} drops records that are late in event time, and Flink does not count them. To "
-          + "wait longer, use ALTER TABLE with MODIFY WATERMARK; with --bounded no record is late",
-          operator);
+      counters.put(counter, new Logged(DROPPED, operator, 0));
+    } else if (metric instanceof Counter counter && name.equals(LateCounters.JOINED)) {
+      counters.put(counter, new Logged(JOINED, operator, 0));
     }
   }
 
@@ -73,9 +63,9 @@ public final class LateRecords implements MetricReporterFactory, MetricReporter,
   private static Logged log(Counter counter, Logged last) {
     long count = counter.getCount();
     if (count > last.count) {
-      LOG.warn("{} has dropped {} late record(s) so far. To wait longer, use ALTER TABLE with "
-          + "MODIFY WATERMARK; with --bounded no record is late", last.operator, count);
+      LOG.warn(last.message + ". To wait longer, use ALTER TABLE with MODIFY WATERMARK; with "
+          + "--bounded no record is late", last.operator, count);
     }
-    return new Logged(last.operator, count);
+    return new Logged(last.message, last.operator, count);
   }
 }
