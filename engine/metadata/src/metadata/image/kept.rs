@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::acl::{AclId, Acls};
 use crate::metadata::image::brokers::{RegisteredBroker, RegisteredController, broker_id};
 use crate::metadata::image::error::ReplayError;
-use crate::metadata::image::scram::Removals;
+use crate::metadata::image::scram::{Removals, decoy_config};
 use crate::metadata::image::tokens::DelegationToken;
 use crate::metadata::image::{Image, acls};
 use crate::metadata::record::table::{
@@ -245,8 +245,10 @@ impl Image {
         self
     }
 
-    /// This image with [`HIDDEN`] for each password and key among the configs of brokers.
+    /// This image with [`HIDDEN`] for each password and key among the configs of brokers, and
+    /// without its decoy key.
     pub fn without_secrets(mut self) -> Image {
+        self.kept.set_config(&decoy_config(None));
         let secrets = self.kept.configs.iter().filter(|config| {
             config.resource == ConfigResource::Broker && is_secret_config(&config.name)
         });

@@ -7,10 +7,16 @@ use crate::metadata::record::table::USER_SCRAM_CREDENTIAL;
 use crate::metadata::record::{ConfigRecord, ConfigResource, Hidden, Record, Value};
 use crate::sorted::Sorted;
 
-/// The decoy key is a config of Kafka's resource type UNKNOWN. Kafka and every release keep such a
-/// config, no request reads or changes it, and dumps hide it for its name.
+/// The decoy key is a config of Kafka's resource type UNKNOWN. Every release keeps such a config,
+/// and Kafka ignores it. No request reads or changes it, and dumps hide it for its name.
 const DECOY_RESOURCE: ConfigResource = ConfigResource::Other(0);
 const DECOY_NAME: &str = "scram.decoy.secret";
+
+/// Sets the decoy key, or removes it.
+pub(super) fn decoy_config(value: Option<String>) -> ConfigRecord {
+    let (resource_name, name) = (String::new(), DECOY_NAME.to_owned());
+    ConfigRecord { resource: DECOY_RESOURCE, resource_name, name, value }
+}
 
 /// How often users have lost their last credential, by a hash of the name that bounds the memory.
 /// It is no part of the image's value, and a snapshot lacks it.
@@ -91,9 +97,8 @@ impl Image {
     #[must_use]
     pub fn first_decoy_key(&self, key: &Hidden) -> Option<Record> {
         self.decoy_key().is_none().then(|| {
-            let value = Some(key.0.iter().map(|byte| format!("{byte:02x}")).collect());
-            let (resource_name, name) = (String::new(), DECOY_NAME.to_owned());
-            Record::Config(ConfigRecord { resource: DECOY_RESOURCE, resource_name, name, value })
+            let text = key.0.iter().map(|byte| format!("{byte:02x}")).collect();
+            Record::Config(decoy_config(Some(text)))
         })
     }
 

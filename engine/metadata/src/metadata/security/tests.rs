@@ -345,6 +345,7 @@ fn the_first_decoy_key_stays_and_is_hidden() {
         assert_eq!(image.decoy_key(), Some("abab"));
     }
     assert!(!format!("{image:?}").contains("abab"));
+    assert_eq!(image.without_secrets().decoy_key(), None);
 }
 
 #[test]
