@@ -14,6 +14,7 @@ pub(super) struct Password {
     mechanism: ScramMechanism,
     /// `None` if the credential was replaced during the login.
     stored_key: Option<Vec<u8>>,
+    /// [`Credentials::removals`] when the credential was last seen.
     removals: u32,
     is_replaced: bool,
     /// The time of the first request after the replacement.
@@ -45,6 +46,10 @@ impl Password {
         let name = self.user.name();
         let current = credentials.scram(name, self.mechanism).map(|one| one.stored_key);
         self.is_replaced = current.is_none() || current != self.stored_key;
+        if !self.is_replaced {
+            // The number also rises for other users, and begins anew with a snapshot.
+            self.removals = credentials.removals(name);
+        }
         let is_gone =
             || ScramMechanism::ALL.iter().all(|it| credentials.scram(name, *it).is_none());
         self.is_replaced && (credentials.removals(name) > self.removals || is_gone())

@@ -197,13 +197,18 @@ fn a_session_ends_with_its_user_and_an_hour_after_its_password() {
     let module = SCRAM.replace(';', " username=\"ann\" password=\"old\";");
     let client = settings(&[("sasl.mechanism", "SCRAM-SHA-256"), ("sasl.jaas.config", &module)]);
     let sasl = ClientSecurity::load(&client).unwrap().sasl.unwrap();
-    // The users after the login, and how many of the three requests are served.
-    for (row, (later, expected)) in [
-        (Users(old.clone(), 1), 3),
-        (Users(old.clone(), 2), 3),
-        (Users(new.clone(), 1), 2),
-        (Users(new, 2), 0),
-        (Users(None, 0), 0),
+    // The removals that the session sees while its credential is unchanged, the users afterwards,
+    // and how many of the three requests are served.
+    for (row, (removals, later, expected)) in [
+        (1, Users(old.clone(), 1), 3),
+        (1, Users(old.clone(), 2), 3),
+        (1, Users(new.clone(), 1), 2),
+        (1, Users(new.clone(), 2), 0),
+        (1, Users(None, 0), 0),
+        // Another user has been removed.
+        (2, Users(new.clone(), 2), 2),
+        // The node has loaded a snapshot.
+        (0, Users(new, 1), 0),
     ]
     .into_iter()
     .enumerate()
@@ -213,6 +218,7 @@ fn a_session_ends_with_its_user_and_an_hour_after_its_password() {
         while let LoginStep::Send(frame) = login.step(response).unwrap() {
             response = server.step(frame, &first, 0).frame;
         }
+        assert_eq!(server.revocation(&Users(old.clone(), removals)), None);
         let served = [10, 3_600_010, 3_600_011].into_iter().take_while(|now_ms| {
             server.revocation(&later).is_none() && !is_closed(&mut server, METADATA, *now_ms)
         });
