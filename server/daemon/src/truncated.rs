@@ -1,5 +1,5 @@
-//! Reports the files that were set aside. Deletes those of deleted topics, and those in
-//! `truncated/` when they are due.
+//! Reports the files that were set aside in `truncated/`, `damaged/` and `orphans/`, and deletes
+//! them when they expire or their topic is deleted.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -53,7 +53,7 @@ pub(crate) fn start(settings: &Settings, monitor: Arc<Monitor>) -> Result<(), Re
         });
     started.map(drop).map_err(|error| {
         let remedy = "see what limits this process, such as its container";
-        Refusal::new(format!("the thread for truncated/ cannot start: {error}"), remedy)
+        Refusal::new(format!("the thread for old files cannot start: {error}"), remedy)
     })
 }
 

@@ -1,6 +1,7 @@
 //! Decides when the records that were set aside are deleted.
 
 use std::cell::LazyCell;
+use std::collections::BTreeSet;
 
 use crate::id::TopicId;
 use crate::log::LogConfig;
@@ -25,7 +26,7 @@ pub enum KeptKind {
     /// Those of any other truncation.
     Committed(TopicId),
     /// Those of a damaged, replaced or stray file. They stay as long as their topic would have
-    /// kept them.
+    /// kept them, and until it is in sync: a rebuild still has to compare its old log.
     Unplaced(TopicId),
     /// Those of any topic, in the copy of a journal. Its salvage may have lost records of these
     /// topics; other brokers had the committed records of the rest.
@@ -66,7 +67,8 @@ pub fn expired_sets(all: &[KeptSet], image: &Image, defaults: &LogConfig) -> Vec
         matches!(set.kind, KeptKind::Unplaced(id)
             if image.topic_by_id(id).is_none() && !image.was_deleted(id))
     };
-    let are_journals_spare = LazyCell::new(|| !all.iter().any(is_unknown) && is_in_sync(image));
+    let ailing = LazyCell::new(|| out_of_sync(image));
+    let are_journals_spare = LazyCell::new(|| !all.iter().any(is_unknown) && ailing.is_empty());
     let mut newest_first = Vec::from_iter(all.iter().enumerate());
     newest_first.sort_by_key(|(_, set)| set.age_ms);
     let (mut expired, mut bytes) = (Vec::new(), 0u64);
@@ -75,7 +77,9 @@ pub fn expired_sets(all: &[KeptSet], image: &Image, defaults: &LogConfig) -> Vec
         let is_due = match &set.kind {
             KeptKind::Uncommitted(id) => is_older(*id, UNCOMMITTED_MS),
             KeptKind::Committed(id) => is_older(*id, COMMITTED_MS),
-            KeptKind::Unplaced(id) => is_older(*id, u64::MAX),
+            KeptKind::Unplaced(id) => {
+                is_older(*id, u64::MAX).map(|is_old| is_old && !ailing.contains(id))
+            }
             KeptKind::Journal(losses) => {
                 let is_over =
                     |id: &TopicId| is_older(*id, u64::MAX).unwrap_or(image.was_deleted(*id));
@@ -94,12 +98,13 @@ pub fn expired_sets(all: &[KeptSet], image: &Image, defaults: &LogConfig) -> Vec
     expired
 }
 
-/// Whether every partition has a leader, and all its replicas in the ISR.
-fn is_in_sync(image: &Image) -> bool {
-    image.topics_by_id().all(|topic| {
+/// The topics in which a partition has no leader, or a replica outside the ISR.
+fn out_of_sync(image: &Image) -> BTreeSet<TopicId> {
+    let ailing = image.topics_by_id().filter(|topic| {
         let mut states = topic.partitions_from(0).filter_map(|one| topic.partition(one.index));
-        states.all(|one| one.leader != BrokerId::NONE && one.isr.len() == one.replicas.len())
-    })
+        states.any(|one| one.leader == BrokerId::NONE || one.isr.len() < one.replicas.len())
+    });
+    ailing.map(|topic| topic.id).collect()
 }
 
 #[cfg(test)]
@@ -140,6 +145,28 @@ mod tests {
         image
     }
 
+    /// With a partition of one topic on the brokers 1 and 2.
+    fn image_with(topic: u8, leader: i32, isr: &[i32]) -> Image {
+        let state = PartitionRecord {
+            topic: id(topic),
+            index: PartitionIndex(0),
+            replicas: vec![BrokerId(1), BrokerId(2)],
+            isr: isr.iter().copied().map(BrokerId).collect(),
+            removing: Vec::new(),
+            adding: Vec::new(),
+            leader: BrokerId(leader),
+            recovery: LeaderRecovery::Recovered,
+            leader_epoch: LeaderEpoch(0),
+            partition_epoch: 0,
+            directories: Vec::new(),
+            eligible_leaders: None,
+            last_eligible_leaders: None,
+        };
+        let mut image = image();
+        image.replay(&Record::Partition(state)).unwrap();
+        image
+    }
+
     fn set(kind: KeptKind, hours: u64) -> KeptSet {
         KeptSet { kind, age_ms: hours * HOUR_MS, bytes: 0 }
     }
@@ -168,6 +195,21 @@ mod tests {
     }
 
     #[test]
+    fn an_old_log_stays_while_its_topic_lacks_a_leader_or_a_replica() {
+        for (topic, leader, isr, is_due) in [
+            (3, 1, &[1, 2][..], true),
+            (3, 1, &[1], false),
+            (3, -1, &[1, 2], false),
+            (2, -1, &[1], true),
+        ] {
+            let sets = [set(KeptKind::Unplaced(id(3)), 999 * DAY)];
+            let expired =
+                expired_sets(&sets, &image_with(topic, leader, isr), &LogConfig::default());
+            assert_eq!(expired == [(0, Age)], is_due, "{topic} {leader} {isr:?}");
+        }
+    }
+
+    #[test]
     fn a_journal_stays_while_a_replica_is_behind_or_a_topic_is_unknown() {
         // The leader and the ISR of a partition on the brokers 1 and 2, and an orphan's topic.
         for (leader, isr, orphan, is_due) in [
@@ -177,27 +219,11 @@ mod tests {
             (1, &[1], 1, false),
             (-1, &[1, 2], 1, false),
         ] {
-            let state = PartitionRecord {
-                topic: id(1),
-                index: PartitionIndex(0),
-                replicas: vec![BrokerId(1), BrokerId(2)],
-                isr: isr.iter().copied().map(BrokerId).collect(),
-                removing: Vec::new(),
-                adding: Vec::new(),
-                leader: BrokerId(leader),
-                recovery: LeaderRecovery::Recovered,
-                leader_epoch: LeaderEpoch(0),
-                partition_epoch: 0,
-                directories: Vec::new(),
-                eligible_leaders: None,
-                last_eligible_leaders: None,
-            };
-            let mut image = image();
-            image.replay(&Record::Partition(state.clone())).unwrap();
+            let image = image_with(1, leader, isr);
             let journal = set(KeptKind::Journal(Vec::new()), 30 * DAY);
             let sets = [journal, set(KeptKind::Unplaced(id(orphan)), 0)];
             let expired = expired_sets(&sets, &image, &LogConfig::default());
-            assert_eq!(expired == [(0, Age)], is_due, "{state:?} {orphan}");
+            assert_eq!(expired == [(0, Age)], is_due, "{leader} {isr:?} {orphan}");
         }
     }
 
