@@ -201,6 +201,20 @@ const CHANGED: &str = r"
 {'oneOf':[{'type':'integer','maximum':5},{'type':'integer','minimum':5}]}
   | {'oneOf':[{'type':'integer','maximum':5},{'type':'integer','minimum':0}]}
   | ONE_OF_BRANCHES_OVERLAP #/oneOf
+// What serializers derive from classes: optional objects, shared types, and further events.
+{'type':'object','properties':{'a':{}},'additionalProperties':false} | {'oneOf':[{'type':'null'},
+  {'type':'object','properties':{'a':{},'b':{}},'additionalProperties':false}]}
+{'oneOf':[{'type':'null'},{'properties':{'a':{}},'additionalProperties':false}]}
+  | {'oneOf':[{'type':'null'},{'properties':{'a':{},'b':{}},'additionalProperties':false}]}
+{'oneOf':[{'properties':{'a':{},'s':{'$ref':'#/s'}},'additionalProperties':false},
+  {'properties':{'b':{},'s':{'$ref':'#/s'}},'additionalProperties':false}],'s':{'enum':[1]}}
+  | {'oneOf':[{'properties':{'a':{},'s':{'$ref':'#/s'}},'additionalProperties':false},
+  {'properties':{'b':{},'s':{'$ref':'#/s'}},'additionalProperties':false}],'s':{'enum':[1,2]}}
+{'oneOf':[{'properties':{'id':{},'a':{}},'additionalProperties':false},
+  {'properties':{'id':{},'b':{}},'additionalProperties':false}]}
+  | {'oneOf':[{'properties':{'id':{},'a':{}},'additionalProperties':false},
+  {'properties':{'id':{},'b':{}},'additionalProperties':false},
+  {'properties':{'id':{},'c':{}},'additionalProperties':false}]}
 // `b` seems compatible while `a` is being judged, and is not.
 {'properties':{'x':{'$ref':'#/a'},'y':{'$ref':'#/b'}},
   'a':{'items':{'$ref':'#/b'},'maxItems':2},'b':{'items':{'$ref':'#/a'}}}
