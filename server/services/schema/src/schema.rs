@@ -128,6 +128,16 @@ pub trait Schema: Any + fmt::Debug + Send + Sync {
     /// of them with sorted keys. It is never stored or served.
     fn identity(&self) -> String;
 
+    /// The identity without the options that a registry may not have stored of a descriptor.
+    fn bare_identity(&self) -> String {
+        self.identity()
+    }
+
+    /// Whether it was given as a Protobuf descriptor.
+    fn is_compiled(&self) -> bool {
+        false
+    }
+
     /// The texts besides its identity by which `fallbacks` find this schema once it is stored.
     fn aliases(&self) -> Vec<String> {
         Vec::new()

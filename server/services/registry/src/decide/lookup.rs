@@ -13,7 +13,9 @@ use corelog_schema::skim::without_layout;
 use corelog_schema::{Format, Likeness};
 
 use super::draft::{self, Draft, Parsed};
+use super::imports;
 use crate::catalog::{Catalog, Closure};
+use crate::config::Config;
 use crate::contract::{Contract, VERSION_PROPERTY};
 use crate::definition::{Definition, Reference};
 use crate::error::{Code, Result};
@@ -40,25 +42,45 @@ pub(crate) fn look_up(
     let config = catalog.read().effective_config(subject);
     let parsed = draft.parse_known(catalog, subject, &config)?;
     let admits = |version: &Version| with_deleted || !version.is_deleted;
-    if let Some(entry) = find(catalog, subject, &parsed, admits)? {
+    let found = look_up_parsed(catalog, subject, (draft, &parsed), &config, admits)?;
+    if found.is_some() || !parsed.schema?.is_compiled() {
+        return Ok(found);
+    }
+    for references in imports::alike(catalog, subject, &parsed.definition.references) {
+        let draft = Draft { references, ..draft.clone() };
+        let parsed = draft.parse_known(catalog, subject, &config)?;
+        if let Some(entry) = look_up_parsed(catalog, subject, (&draft, &parsed), &config, admits)? {
+            return Ok(Some(entry));
+        }
+    }
+    Ok(None)
+}
+
+fn look_up_parsed(
+    catalog: &Catalog,
+    subject: &str,
+    (draft, parsed): (&Draft, &Parsed),
+    config: &Config,
+    admits: impl Fn(&Version) -> bool + Copy,
+) -> Result<Option<Entry>> {
+    if let Some(entry) = find(catalog, subject, parsed, admits)? {
         return Ok(Some(entry));
     }
     let latest = catalog.read().version(subject, None, false);
     let inherited = latest.map(|latest| latest.version.definition.contract().unversioned());
-    let merged = inherited.map(|inherited| draft.merged_contract(&config, &inherited));
+    let merged = inherited.map(|inherited| draft.merged_contract(config, &inherited));
     if let Some(merged) = merged.clone().filter(|merged| *merged != draft.contract)
         && let Some(entry) = find(catalog, subject, &parsed.with_contract(merged), admits)?
     {
         return Ok(Some(entry));
     }
     let contracts = Vec::from_iter([&draft.contract].into_iter().chain(&merged));
-    match find_alike(catalog, subject, &parsed, &contracts, admits)? {
+    match find_alike(catalog, subject, parsed, &contracts, admits)? {
         Some((Likeness::Unusable(why), Entry { version, .. })) => Code::NoSchema.refuse(format!(
             "Schema not found. Version {} has the same definitions, but {why}.",
             version.number
         )),
-        Some((_, entry)) => Ok(Some(entry)),
-        None => parsed.schema.map(|_| None),
+        found => Ok(found.map(|(_, entry)| entry)),
     }
 }
 

@@ -6,6 +6,7 @@
 pub(crate) mod compatibility;
 pub(crate) mod delete;
 pub(crate) mod draft;
+mod imports;
 pub(crate) mod lookup;
 pub(crate) mod register;
 pub(crate) mod settings;

@@ -316,6 +316,37 @@ fn a_protobuf_descriptor_with_other_options_finds_a_version_and_registers_its_ow
 }
 
 #[test]
+fn a_protobuf_descriptor_is_found_after_an_import_has_got_its_options() {
+    let mut node = Node::default();
+    // A file, and the version of the one that it imports.
+    let file = |body: &str, import: Option<(&str, i32)>| {
+        let references = Vec::from_iter(import.map(|(subject, version)| Reference {
+            name: format!("{subject}.proto"),
+            subject: subject.to_owned(),
+            version,
+        }));
+        let name = references.first().map_or("google/protobuf/descriptor.proto", |one| &one.name);
+        let text = format!("syntax = 'proto3'; import '{name}'; {body}");
+        Draft { format: Format::Protobuf, text, references, ..Draft::default() }
+    };
+    let rank = "extend google.protobuf.FieldOptions { int32 rank = 5000; }";
+    for (fields, version) in [("", 1), ("[(rank) = 1]", 2), ("[(rank) = 1]; bool b = 2", 3)] {
+        let a = file(&format!("message A {{ bool a = 1 {fields}; }} {rank}"), None);
+        node.register("a", &a).expect(fields);
+        node.register("b", &file("message B { A a = 1; }", Some(("a", version)))).expect(fields);
+    }
+    let text = |version| file("message C { B b = 1; }", Some(("b", version)));
+    node.register("c", &text(1)).expect("a schema");
+    let stored = node.catalog.read().version("c", None, false).expect("a version");
+    let serialized = node.catalog.stored(&stored).expect("a schema").formatted("serialized");
+    for (version, found) in [(1, Some(1)), (2, Some(1)), (3, None)] {
+        let descriptor = Draft { text: serialized.clone().expect("base64"), ..text(version) };
+        assert_eq!(look_up(&node, "c", &descriptor, false), found, "{version}");
+    }
+    assert_eq!(look_up(&node, "c", &text(2), false), None);
+}
+
+#[test]
 fn reserved_names_stay_reserved() {
     let mut node = Node::default();
     let reserving = |fields, names| with_property(avro(fields), "confluent:reserved", names);

@@ -205,6 +205,14 @@ impl Schema for Protobuf {
         self.identity.get_or_init(identity).clone()
     }
 
+    fn bare_identity(&self) -> String {
+        search::bare_identity(self)
+    }
+
+    fn is_compiled(&self) -> bool {
+        self.is_descriptor
+    }
+
     fn aliases(&self) -> Vec<String> {
         search::aliases(self)
     }

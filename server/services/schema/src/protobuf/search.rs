@@ -49,6 +49,12 @@ pub(super) fn aliases(schema: &Protobuf) -> Vec<String> {
     all
 }
 
+pub(super) fn bare_identity(schema: &Protobuf) -> String {
+    let mut source = schema.qualified();
+    strip(&mut source);
+    print(&source, Mode::Identity, schema.file.parent_pool())
+}
+
 pub(super) fn fallbacks(
     schema: &Protobuf,
     is_normalized: bool,
