@@ -96,9 +96,7 @@ impl Controller {
         let (path, mut options) = (home.quorum(), options(config, home.meta.as_ref()));
         options.controller.bootstrap = crate::bootstrap::read(config)?;
         options.controller.decoy_key = Some(random_salt().into());
-        let own_login = security.to_controllers.sasl.as_ref().and_then(|sasl| sasl.scram_user());
-        options.controller.own_credential =
-            own_login.map(|(user, mechanism)| (user.to_owned(), mechanism as i8));
+        options.controller.own_credential = own_credential(security);
         let listeners = Listeners {
             addresses: run_settings::bound(config, &own.listeners)?,
             max_frame_bytes: config.connections.request_max_bytes as usize,
@@ -216,6 +214,12 @@ impl Controller {
         let copy = self.failure.get().filter(|error| error.is_copy);
         copy.map_or(Ok(()), |error| Err(error.clone().into()))
     }
+}
+
+/// The SCRAM user and mechanism with which this node logs in to the controllers.
+fn own_credential(security: &NodeSecurity) -> Option<(String, i8)> {
+    let (user, mechanism) = security.to_controllers.sasl.as_ref()?.scram_user()?;
+    Some((user.to_owned(), mechanism as i8))
 }
 
 /// Without the metadata, a controller checks the other voters' SCRAM logins against the users of

@@ -14,11 +14,12 @@ use corelog_core::position::LogVersion;
 use corelog_os::file::{self, Access, Existence};
 
 use crate::storage::layout::{Layout, ORPHANS, parse_orphan};
-use crate::storage::quarantine::OUTLINE;
 use crate::storage::replace::{replace_file, sync_parent};
 
 pub(super) const DAMAGED: &str = "damaged";
 pub(super) const TRUNCATED: &str = "truncated";
+/// The extension of the file beside an old log's directory.
+pub(super) const OUTLINE: &str = "outline";
 /// Ends the name of a directory in [`TRUNCATED`] that has no committed record.
 const UNREPLICATED: &str = ".unreplicated";
 /// Begins the name of a salvage's directory in [`DAMAGED`].

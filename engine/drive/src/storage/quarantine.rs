@@ -12,14 +12,11 @@ use corelog_core::log::Outline;
 use corelog_os::file;
 
 use crate::storage::file_system::sync_directory;
-use crate::storage::kept::{DAMAGED, TRUNCATED, create, filled, name_of};
+use crate::storage::kept::{DAMAGED, OUTLINE, TRUNCATED, create, filled, name_of};
 use crate::storage::layout::{Layout, parse_orphan, parse_rescue, parse_segment};
 use crate::storage::replace::{replace_file, sync_parent};
 use crate::storage::start_marker;
 use crate::storage::sweep::Sweeper;
-
-/// The extension of the file beside an old log's directory.
-pub(super) const OUTLINE: &str = "outline";
 
 /// The partitions that have old logs.
 pub(super) fn quarantined(layout: &Layout) -> Vec<TopicPartition> {

@@ -35,6 +35,7 @@ pub use quotas::{ClientQuotas, Quotas};
 pub(super) use records::History;
 pub use replica_loads::ReplicaLoad;
 use replica_loads::ReplicaLoads;
+pub(in crate::metadata) use scram::SCRAM_MECHANISMS;
 pub use scram::StoredCredential;
 pub use tokens::{DelegationToken, HmacCache};
 pub use topic::{Configs, PartitionEpochs, PartitionState, Topic};

@@ -1,11 +1,15 @@
 //! The SCRAM credentials of the image.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 
 use crate::metadata::image::Image;
 use crate::metadata::record::table::USER_SCRAM_CREDENTIAL;
 use crate::metadata::record::{ConfigRecord, ConfigResource, Hidden, Record, Value};
 use crate::sorted::Sorted;
+
+/// Kafka's numbers of SCRAM-SHA-256 and SCRAM-SHA-512.
+pub(in crate::metadata) const SCRAM_MECHANISMS: RangeInclusive<i8> = 1..=2;
 
 /// The decoy key is a config of Kafka's resource type UNKNOWN. Every release keeps such a config,
 /// and Kafka ignores it. No request reads or changes it, and dumps hide it for its name.

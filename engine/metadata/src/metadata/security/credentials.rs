@@ -3,15 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use crate::metadata::image::{Image, StoredCredential};
+use crate::metadata::image::{Image, SCRAM_MECHANISMS, StoredCredential};
 use crate::metadata::record::{MAX_STRING, Record, Value};
 use crate::metadata::security::refusal::SecurityRefusal::{self, Credential};
 use crate::metadata::security::tokens;
 
 /// The iterations that Kafka accepts, for both mechanisms.
 pub const SCRAM_ITERATIONS: RangeInclusive<i32> = 4096..=16384;
-/// Kafka's numbers of SCRAM-SHA-256 and SCRAM-SHA-512.
-pub(super) const MECHANISMS: RangeInclusive<i8> = 1..=2;
 /// The first `metadata.version` with credentials: 3.5-IV2.
 const SINCE: i16 = 11;
 /// Credentials of a cluster.
@@ -50,7 +48,7 @@ pub(super) fn alter(image: &Image, changes: &[CredentialChange]) -> Altered {
     let removed = changes.iter().filter_map(|change| match change {
         CredentialChange::Delete(user, deleted) if users[user.as_str()].is_ok() => {
             let is_kept = |one: i8| one != *deleted && image.scram_credential(user, one).is_some();
-            (!MECHANISMS.into_iter().any(is_kept)).then(|| format!("User:{user}"))
+            (!SCRAM_MECHANISMS.into_iter().any(is_kept)).then(|| format!("User:{user}"))
         }
         _ => None,
     });
@@ -111,7 +109,7 @@ pub fn check_credential(credential: &StoredCredential) -> Result<(), SecurityRef
 fn check_name(user: &str, mechanism: i8) -> Result<(), SecurityRefusal> {
     if !(1..=MAX_STRING).contains(&user.len()) {
         Err(Credential("the user's name is empty or too long; use 1 to 32767 bytes"))
-    } else if !MECHANISMS.contains(&mechanism) {
+    } else if !SCRAM_MECHANISMS.contains(&mechanism) {
         Err(SecurityRefusal::UnknownMechanism)
     } else {
         Ok(())

@@ -3,9 +3,8 @@
 use std::collections::BTreeSet;
 
 use crate::id::Timestamp;
-use crate::metadata::image::{DelegationToken, HmacCache, Image};
+use crate::metadata::image::{DelegationToken, HmacCache, Image, SCRAM_MECHANISMS};
 use crate::metadata::record::{Record, Value};
-use crate::metadata::security::credentials::MECHANISMS;
 use crate::metadata::security::refusal::SecurityRefusal::{self, Limit};
 
 /// The first `metadata.version` with tokens: 3.6-IV2.
@@ -125,7 +124,8 @@ pub(super) fn remove_those_of(image: &Image, principals: &BTreeSet<String>) -> V
 fn check_login(image: &Image, new: &NewToken) -> Result<(), SecurityRefusal> {
     let Some(salt) = &new.login_salt else { return Ok(()) };
     let user = new.requester.strip_prefix("User:").unwrap_or_default();
-    let mut stored = MECHANISMS.filter_map(|mechanism| image.scram_credential(user, mechanism));
+    let mut stored =
+        SCRAM_MECHANISMS.filter_map(|mechanism| image.scram_credential(user, mechanism));
     stored.any(|one| one.salt == *salt).then_some(()).ok_or(SecurityRefusal::OutdatedLogin)
 }
 
