@@ -116,6 +116,8 @@ excuses! {
     BelowLeaderStart = [0.0, 0.2, 0.0],
     /// Replicas or a backup differ in a key or a marker that a lost batch had superseded.
     CompactedBeforeLoss = [0.2, 0.7, 0.0],
+    /// A log or its backup lacks a deleted record, after the log start has fallen below it again.
+    ForgottenStart = [0.0, 0.2, 0.0],
     /// A producer is refused or leaves a gap, after a batch of its own was lost.
     LostProducer = [0.0, 24.0, 0.0],
     /// A transaction is torn or stays open, after a partition that transactions use has lost

@@ -173,6 +173,7 @@ impl Ledger {
             expected != found
                 && !Excuse::LostMirrorKeys
                     .covers(expected.into_iter().chain(found).all(is_doubtful))
+                && !Excuse::ForgottenStart.covers(found.is_none() && **at < self.highest_start)
         };
         let Some(at) = expected.keys().chain(found.keys()).find(differs) else { return Ok(()) };
         let check = if *at < seal { "M1" } else { "M5" };

@@ -227,6 +227,7 @@ impl Audit {
             if let Role::Leader { epoch } = core.role(*partition) {
                 history.on_leading(epoch, view.end.offset);
             }
+            history.on_offsets(node.id, view.start..view.end.offset);
             let starts = |view: View| (view.start, view.local);
             if replica.view.map(starts) != Some(starts(view)) && may_tier(&history.configs) {
                 env.trace.note(env.now, "starts", &[], &(partition, starts(view)));

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::iter::successors;
+use std::ops::Range;
 use std::rc::Rc;
 use std::sync::Arc;
 
 use corelog_core::id::{LeaderEpoch, Offset};
+use corelog_core::metadata::record::BrokerId;
 
 use super::listing::Listing;
 use super::plan::{Configs, may_drop};
@@ -46,6 +48,10 @@ pub(super) struct History {
     committed_epoch: LeaderEpoch,
     /// Whether a leader has lacked committed offsets, or two batches were committed at one offset.
     is_forked: bool,
+    /// The last log start offset of each replica.
+    starts: BTreeMap<BrokerId, Offset>,
+    /// The highest log start offset that a replica has had, and has then fallen below.
+    forgotten_start: Offset,
 }
 
 impl History {
@@ -109,6 +115,15 @@ impl History {
     /// those that compaction has removed in their favour are lost too.
     pub(super) fn on_leading(&mut self, epoch: LeaderEpoch, end: Offset) {
         self.is_forked |= epoch > self.committed_epoch && end < self.committed_end;
+    }
+
+    /// A replica has these offsets. A rescan without a start marker lowers its start to the base
+    /// of the first segment, although the cleaner may have removed the deleted records from that.
+    pub(super) fn on_offsets(&mut self, broker: BrokerId, offsets: Range<Offset>) {
+        let old = self.starts.insert(broker, offsets.start);
+        if let Some(old) = old.filter(|old| offsets.start < *old && *old <= offsets.end) {
+            self.forgotten_start = self.forgotten_start.max(old);
+        }
     }
 
     /// Whether a deletion, or retention on any branch, allows this log start offset.
@@ -220,7 +235,12 @@ impl History {
         let state = |log: &[Rc<Batch>]| replay(&[log, &markers[..]].concat(), start);
         let (found, expected) = (state(&listing.batches), state(&branch));
         let keys = expected.keys().chain(found.keys());
-        match keys.map(|key| (found.get(key), expected.get(key))).find(|(a, b)| a != b) {
+        let was_deleted = |one: &Record| one.offset < self.forgotten_start;
+        let differs = |pair: &(Option<&Record>, Option<&Record>)| match *pair {
+            (None, Some(lacked)) => !Excuse::ForgottenStart.covers(was_deleted(lacked)),
+            (found, expected) => found != expected,
+        };
+        match keys.map(|key| (found.get(key), expected.get(key))).find(differs) {
             Some((found, expected)) if !Excuse::CompactedBeforeLoss.covers(self.is_forked) => {
                 Err(format!("T5: at {} the backup has {found:?}, not {expected:?}", last.end()))
             }

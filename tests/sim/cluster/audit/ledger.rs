@@ -453,7 +453,10 @@ impl Ledger {
             let mut keys = expected.keys().chain(found.keys());
             let differs = |key: &&u64| {
                 let record = expected.get(key).or(found.get(key)).expect("one of them has it");
-                expected.get(key) != found.get(key) && !self.may_differ(record)
+                let is_deleted = !found.contains_key(key) && record.offset < self.highest_start;
+                expected.get(key) != found.get(key)
+                    && !self.may_differ(record)
+                    && !Excuse::ForgottenStart.covers(is_deleted)
             };
             if let Some(key) = keys.find(differs) {
                 let (found, expected) = (found.get(key), expected.get(key));
