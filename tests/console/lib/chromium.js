@@ -10,10 +10,13 @@ export const CACHE = fileURLToPath(new URL("../../clients/.cache/", import.meta.
 /** `require` for the packages of package.json. */
 export const load = createRequire(join(CACHE, "console-js/"));
 
+// The full browser builds a window for each profile, even when headless, at a far higher cost.
+const PROGRAM = "chromium-headless-shell";
+
 export function launch() {
-  const onPath = process.env.PATH.split(delimiter).map((folder) => join(folder, "chromium"));
+  const onPath = process.env.PATH.split(delimiter).map((folder) => join(folder, PROGRAM));
   const executablePath = process.env.CHROMIUM ?? onPath.find(existsSync);
-  if (!executablePath) throw new Error("install the package chromium, or set CHROMIUM to a binary");
+  if (!executablePath) throw new Error(`install ${PROGRAM}, or set CHROMIUM to a binary`);
   // No request may leave the machine.
   const args = ["--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"];
   return load("playwright-core").chromium.launch({
