@@ -29,7 +29,7 @@ fn seeds_of_a_cluster_keep_passing() {
         (1_799_550_097, QUEUES, "a deposed leader gets an acceptance after a reset"),
         (1_799_580_858, Workloads::default(), "a deposed coordinator gets a later abort"),
         (1_799_583_866, Workloads::default(), "a load meets a gap just below the high watermark"),
-        (1_799_900_069, ALL, "compaction overtakes a mirror's scan below the purged offset"),
+        (1_799_900_069, ALL, "a rescan lowers the log start into a cleaned segment"),
         (1_799_900_085, ALL, "a held leader commits a batch of an earlier epoch"),
         (1_799_710_087, Workloads::default(), "a rollback takes the deletion of a topic"),
     ] {
