@@ -37,8 +37,11 @@ pub(super) fn compare<'a>(faults: &mut Faults<'_, 'a>, (writer, reader): Pair<'a
         }
     });
     if let Some(at) = overlapped {
-        let after = "two branches that may fit the same values of it, which makes those invalid";
-        faults.add("oneOf", "ONE_OF_BRANCHES_OVERLAP", &old[at].describe(), after);
+        let before = format!("{}, which may allow such a record", old[at].describe());
+        let after = "two branches that may both fit one record, which makes that record invalid \
+                     (to keep them apart, give each branch a required property with a different \
+                     const)";
+        faults.add("oneOf", "ONE_OF_BRANCHES_OVERLAP", &before, after);
     }
 }
 

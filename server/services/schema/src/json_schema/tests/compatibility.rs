@@ -275,6 +275,15 @@ fn a_new_branch_must_be_apart_from_the_old_ones() {
 }
 
 #[test]
+fn an_overlap_names_its_remedy() {
+    let old = schema("{'oneOf':[{'type':'object'},{'type':'null'}]}");
+    let new = schema("{'oneOf':[{'type':'object'},{'type':'null'},{'required':['a']}]}");
+    let found = new.check_reads(&*old).expect("a verdict");
+    assert_eq!(found[0].writer, "type object, which may allow such a record");
+    assert!(found[0].reader.contains("a required property with a different const"), "{found:?}");
+}
+
+#[test]
 fn a_change_at_any_depth_of_a_branch_counts() {
     let deep = |core: &str| "{'items':".repeat(9) + core + &"}".repeat(9);
     let with = |core| schema(&format!("{{'oneOf':[{},{}]}}", deep("{'const':1}"), deep(core)));
