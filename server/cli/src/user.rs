@@ -50,7 +50,10 @@ pub(super) enum UserCommand {
         #[arg(long, conflicts_with = "new")]
         existing: bool,
     },
-    /// Remove a user's credentials. Its ACLs and open connections stay.
+    /// Remove a user's credentials. Its ACLs stay; its connections close at their next request.
+    ///
+    /// Connections close only with the user's last credential. If you remove the user that you are
+    /// logged in as, only another user can add it again.
     Remove {
         #[command(flatten)]
         target: Target,
