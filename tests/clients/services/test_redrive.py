@@ -105,8 +105,7 @@ def redrive(node, name, *flags, sent=0, **skipped):
     """Expects these counts, and returns the names of the skipped letters."""
     done = node.attempt("group", "redrive", name, *flags, "-o", "json")
     failures = {"lost", "refused", "mismatched", "uncertain"} & skipped.keys()
-    fails = bool(failures) and "--dry-run" not in flags
-    assert done.stdout and done.returncode == int(fails), done
+    assert done.stdout and done.returncode == int(bool(failures)), done
     report = json.loads(done.stdout)
     counts = {reason: report[reason] for reason in REASONS if report.get(reason)}
     expect((report["sent"].get(name, 0), counts), (sent, skipped), f"a redrive of {name} {flags}")

@@ -131,11 +131,12 @@ pub(super) fn run(arguments: &RedriveArguments) -> Result<(), Failure> {
     print(client.output, &redrive.report)?;
     // The console shows these letters as part of the result.
     let failures = redrive.report.failures();
-    if failures == 0 || *dry_run || embedded::current().is_some() {
+    if failures == 0 || embedded::current().is_some() {
         return Ok(());
     }
+    let verb = if *dry_run { "would skip" } else { "skipped" };
     Err(Failure::Declined(format!(
-        "skipped {} as lost, refused, mismatched or uncertain; a lost job must be produced again; \
+        "{verb} {} as lost, refused, mismatched or uncertain; a lost job must be produced again; \
          if another job named above is missing, fix the cause or add --trust, and pass only its \
          letter to --letters",
         counted(failures as usize, "dead letter")
