@@ -70,10 +70,40 @@ pub struct Report {
     pub groups: usize,
     /// The number of share groups.
     pub queues: usize,
+    /// The groups that start over at the first record of some partition.
+    #[serde(default)]
+    pub restarted_groups: Names,
+    /// The queues that start over where they began in some partition.
+    #[serde(default)]
+    pub restarted_queues: Names,
     /// How the cluster differs from the lost one.
     pub changed: BTreeSet<String>,
     /// What is lost besides the changes after the times above.
     pub lost: BTreeSet<String>,
+}
+
+/// A list of bounded size.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Names {
+    /// The first names, in order.
+    pub names: Vec<String>,
+    /// The number of those that did not fit.
+    pub omitted: usize,
+}
+
+impl Names {
+    /// The most bytes that the names of one list have together.
+    const BYTES: usize = 1 << 20;
+
+    pub(crate) fn of(all: &BTreeSet<String>) -> Names {
+        let mut bytes = 0;
+        let fitting = all.iter().take_while(|name| {
+            bytes += name.len();
+            bytes <= Names::BYTES
+        });
+        let names = Vec::from_iter(fitting.cloned());
+        Names { omitted: all.len() - names.len(), names }
+    }
 }
 
 /// A restored topic.

@@ -146,7 +146,7 @@ def test_a_node_through_damage_and_a_kill(site):
 
     untouched = files(store)
     has(new.cli(*RESTORE, "--dry-run"), "would restore 5 topics, 2 groups, 1 queue, 1 user",
-        "began in the last backup interval")
+        "in the last backup interval")
     new.cli("topic", "create", "early")
     has(refused(new, *RESTORE), "not empty", "early")
     expect(files(store), untouched, "the store")
@@ -161,7 +161,10 @@ def test_a_node_through_damage_and_a_kill(site):
     has(new.attempt("cluster", "status").stdout, "a restore is unfinished")
     flip(last)
     report = ask(new, "cluster", "restore")
-    expect((report["lost"], contents(new)), ([], before), "the losses and the contents")
+    expect(contents(new), before, "the contents")
+    lost = [line[6:] for line in new.cli(*RESTORE).splitlines() if line.startswith("lost: ")]
+    expect((report["lost"], len(lost)), (sorted(lost), 4), "the losses of any restore")
+    has(lost[-1], "skips the restored records", "corelog group reset")
     expect(ask(new, *RESTORE), report | {"was_complete": True}, "a repeated command")
     expect(work(new, "jobs", "-n", "3"), ["2", "3", "4"], "the remaining jobs")
     expect([new_id(new, "first"), new_id(new, "second")], [1, LEAP + 2], "the schema ids")
@@ -212,7 +215,9 @@ def test_groups_that_are_newer_than_the_saved_positions(site):
 
     eventually(saved, (True, 1, 1), "the backup")
     old.kill()
-    has(new.cli(*RESTORE), "start over", "jobs, readers")
+    has(new.cli(*RESTORE), "start over", "the first record: readers", "where they began: jobs")
+    lists = fields(ask(new, *RESTORE), "restarted_groups", "restarted_queues")
+    expect([one["names"] for one in lists], [["readers"], ["jobs"]], "those that start over")
     expect(ask(new, "group", "describe", "readers")["partitions"][0]["committed"], 0, "the offset")
     expect(work(new, "plain", "-n", "2", group="jobs"), ["b", "c"], "the jobs")
 

@@ -7,7 +7,7 @@ use std::{fmt, thread};
 use clap::Args;
 use corelog_restore::report::{Answer, Order, Progress, Report};
 use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 use super::size;
 use crate::client::{ClientArguments, Cluster, connect};
@@ -34,7 +34,6 @@ pub(crate) struct RestoreArguments {
     client: ClientArguments,
 }
 
-#[derive(Serialize)]
 struct Restored(Report);
 
 pub(super) fn run(arguments: &RestoreArguments) -> Result<(), Failure> {
@@ -113,6 +112,31 @@ fn time(ms: Option<i64>) -> String {
     }
 }
 
+/// What any restore may lose. The store cannot show it, so a broker's report leaves it out.
+fn usual_losses(report: &Report) -> impl Iterator<Item = String> {
+    let admin = report.metadata_ms.map(|ms| format!("any admin changes after {}", time(Some(ms))));
+    let seen = match report.last_seen_ms {
+        ..0 => String::new(),
+        ms => format!("; the cluster was last seen at {}", time(Some(ms))),
+    };
+    admin.into_iter().chain([
+        format!("any records that were written to a partition after its saved end offset{seen}"),
+        "unsaved offset commits, group members and transactional ids".to_owned(),
+        "where a group or queue, new or not, began to read a topic in the last backup interval; \
+         by default it starts at the end and skips the restored records, unless you run \
+         `corelog group reset` before its clients start"
+            .to_owned(),
+    ])
+}
+
+impl Serialize for Restored {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut report = self.0.clone();
+        report.lost.extend(usual_losses(&self.0));
+        report.serialize(serializer)
+    }
+}
+
 impl fmt::Display for Restored {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Restored(report) = self;
@@ -145,21 +169,9 @@ impl fmt::Display for Restored {
             counted(report.acls, "ACL"),
             counted(report.quotas, "quota"),
         ];
-        writeln!(f, "{}\n\n{verb} {}", Table(rows), counts.join(", "))?;
-        report.changed.iter().try_for_each(|line| writeln!(f, "note: {}", Escaped(line)))?;
-        report.lost.iter().try_for_each(|line| writeln!(f, "lost: {}", Escaped(line)))?;
-        if report.metadata_ms.is_some() {
-            writeln!(f, "lost: any admin changes after {}", time(report.metadata_ms))?;
-        }
-        write!(f, "lost: any records from each end on")?;
-        match report.last_seen_ms {
-            ..0 => writeln!(f)?,
-            ms => writeln!(f, "; the cluster was last seen at {}", time(Some(ms)))?,
-        }
-        write!(
-            f,
-            "lost: unsaved offset commits, group members and transactional ids, and groups and \
-             queues that began in the last backup interval"
-        )
+        write!(f, "{}\n\n{verb} {}", Table(rows), counts.join(", "))?;
+        report.changed.iter().try_for_each(|line| write!(f, "\nnote: {}", Escaped(line)))?;
+        let mut lost = report.lost.iter().cloned().chain(usual_losses(report));
+        lost.try_for_each(|line| write!(f, "\nlost: {}", Escaped(&line)))
     }
 }

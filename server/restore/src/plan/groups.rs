@@ -15,9 +15,9 @@ use corelog_coordinator::share::state::record::{self as share, Progress};
 use corelog_metadata::mirror::is_reserved_group;
 use corelog_remote::manifest::RemoteLog;
 
-use super::some;
 use super::topics::Planned;
-use crate::report::Report;
+use super::{SHOWN, some};
+use crate::report::{Names, Report};
 
 /// A commit or a deletion, with the offset of its record. The later record wins.
 type Entry = (Offset, Option<Committed>);
@@ -40,8 +40,10 @@ pub(crate) struct Positions {
     pub(crate) lowered: Vec<String>,
     /// The groups with an offset below a restored start.
     pub(crate) raised: BTreeSet<String>,
-    /// The groups and queues that began to read a partition after the saved positions.
-    pub(crate) restarted: BTreeSet<String>,
+    /// The groups that began to read a partition after the saved positions.
+    pub(crate) restarted_groups: BTreeSet<String>,
+    /// The queues that did.
+    pub(crate) restarted_queues: BTreeSet<String>,
 }
 
 impl Positions {
@@ -53,7 +55,8 @@ impl Positions {
             found.shares.extend(one.shares);
             lowered.extend(one.lowered);
             found.raised.extend(one.raised);
-            found.restarted.extend(one.restarted);
+            found.restarted_groups.extend(one.restarted_groups);
+            found.restarted_queues.extend(one.restarted_queues);
         }
         found.lowered.extend(lowered);
         let mut groups =
@@ -68,6 +71,7 @@ impl Positions {
             report.lost.insert(format!("the queues whose ids also have consumer offsets: {names}"));
         }
         found.shares.retain(|(key, _)| !groups.contains(&*key.group));
+        found.restarted_queues.retain(|queue| !groups.contains(queue.as_str()));
         if !found.lowered.is_empty() {
             let names = some(&found.lowered);
             report.changed.insert(format!("offsets are lowered to the restored ends: {names}"));
@@ -76,15 +80,30 @@ impl Positions {
             let names = some(&Vec::from_iter(&found.raised));
             report.changed.insert(format!("offsets are raised to the restored starts: {names}"));
         }
-        if !found.restarted.is_empty() {
-            report.changed.insert(format!(
-                "groups and queues that are newer than the saved positions start over, a group at \
-                 the first record and a queue where it began: {}",
-                some(&Vec::from_iter(&found.restarted))
-            ));
-        }
+        report.restarted_groups =
+            note_restarts(&found.restarted_groups, "groups", "at the first record", report);
+        report.restarted_queues =
+            note_restarts(&found.restarted_queues, "queues", "where they began", report);
         found
     }
+}
+
+/// Adds the line about the groups or queues that start over, and returns their list.
+fn note_restarts(all: &BTreeSet<String>, kind: &str, place: &str, report: &mut Report) -> Names {
+    let listed = Names::of(all);
+    let rest = match listed.omitted {
+        0 if all.len() <= SHOWN => String::new(),
+        0 => "; `-o json` lists all".to_owned(),
+        _ => format!("; `-o json` has room for only the first {}", listed.names.len()),
+    };
+    if !all.is_empty() {
+        report.changed.insert(format!(
+            "{kind} that began to read a partition after the saved positions start over there, \
+             {place}: {}{rest}",
+            some(&Vec::from_iter(all))
+        ));
+    }
+    listed
 }
 
 impl Replay {

@@ -113,7 +113,7 @@ impl Newcomers {
             // The checkpoints and marks of mirrors are offsets at their sources.
             let is_due = !is_saved && !is_reserved_group(key.group.as_str());
             if let Some(log) = log_of(&key, &mut committed, topics).filter(|_| is_due) {
-                all.restarted.insert(key.group.to_string());
+                all.restarted_groups.insert(key.group.to_string());
                 offsets
                     .insert(key, Committed { offset: log.start, metadata: "".into(), ..committed });
             }
@@ -123,7 +123,7 @@ impl Newcomers {
         for (key, start) in self.starts {
             let is_saved = shares.get(&key).is_some_and(|one| one.start != NO_START);
             if let Some(log) = restored(key.partition).filter(|_| !is_saved) {
-                all.restarted.insert(key.group.to_string());
+                all.restarted_queues.insert(key.group.to_string());
                 shares.insert(key, unread(start.clamp(log.start, log.end)));
             }
         }

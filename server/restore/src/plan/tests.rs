@@ -503,6 +503,24 @@ fn what_is_newer_than_the_saved_positions_starts_over() {
         let found = Vec::from_iter(found.chain(shares.iter().map(|one| one.1.start.0)));
         let named = report.changed.iter().any(|line| line.contains("start over"));
         assert_eq!((found, named), (Vec::from_iter(expected), is_named), "{listed}; {unlisted}");
+        let lists = [&report.restarted_groups, &report.restarted_queues].map(|it| it.names.len());
+        assert_eq!(lists, [!has_shares, has_shares].map(|is_it| usize::from(is_it && is_named)));
+    }
+}
+
+#[test]
+fn all_groups_that_start_over_are_listed_up_to_a_bound() {
+    for (count, omitted, end) in [
+        (5, 0, "0004"),
+        (1024, 0, "and 1019 more; `-o json` lists all"),
+        (1030, 6, "and 1025 more; `-o json` has room for only the first 1024"),
+    ] {
+        let restarted_groups = (0..count).map(|at| format!("{at:01024}")).collect();
+        let mut report = Report::default();
+        Positions::join(vec![Positions { restarted_groups, ..Positions::default() }], &mut report);
+        let listed = &report.restarted_groups;
+        assert_eq!((listed.names.len(), listed.omitted), (count - omitted, omitted));
+        assert!(report.changed.first().is_some_and(|line| line.ends_with(end)), "{count}");
     }
 }
 
