@@ -175,8 +175,8 @@ function RemoveUser({ name }) {
     done="Removed user ${name}"
   >
     <p>
-      The user can no longer log in, and the user's sessions in the console end. ACLs, quotas and
-      the open connections of clients stay.
+      The user can no longer log in, and the user's sessions in the console end. The connections of
+      clients close at their next request. ACLs and quotas stay.
     </p>
     ${isOwn && html`<${Notice} tone="warn" title="You are logged in as this user" />`}
   <//>`;
