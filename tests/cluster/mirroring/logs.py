@@ -153,9 +153,12 @@ def replica(node: Node, partition: Partition, start: int, end: int) -> checks.Re
     result = checks.Replica(str(node), [], aborted)
     for batch in found:
         base, _, epoch, _, _, attributes, _, _, _, producer, *_ = HEADER.unpack_from(batch.data)
-        records = MemoryRecords(batch.data).next_batch()
+        records = [one for one in MemoryRecords(batch.data).next_batch() if one.offset >= start]
+        # Each replica trims the deleted records of its first batch in its own time.
+        fields = [(one.offset, one.timestamp, one.key, one.value, one.headers) for one in records]
+        content = repr(fields).encode() if base < start else batch.data
         result.batches.append(checks.Batch(
-            base, batch.last, epoch, zlib.crc32(batch.data),
+            base, batch.last, epoch, zlib.crc32(content),
             producer if attributes & TRANSACTIONAL else None, bool(attributes & CONTROL),
             tuple((one.offset, zlib.crc32(one.key or b"")) for one in records)))
     return result
