@@ -19,6 +19,7 @@ use crate::metadata::job::{Change, Decided, Undecidable, Undecided};
 use crate::metadata::record::DirectoryId;
 use crate::metadata::{Command, Controller, Delta, Outcome as Answered, Refusal};
 use crate::partition::{Partitions, Waiter};
+use crate::placement::DefaultOwners;
 use crate::queue::Queue;
 
 /// Bytes of the records of several commands that become one batch, about. What one alone needs
@@ -43,6 +44,7 @@ enum Stage {
     /// Records are being made durable.
     Appending {
         change: Box<Change>,
+        defaults: Arc<DefaultOwners>,
         decisions: Vec<Decision>,
     },
     /// Shards are taking in the change.
@@ -185,7 +187,8 @@ impl ActiveController {
         let full = self.full.values().copied().collect();
         let controller = self.controller.clone().using(self.usable.clone()).with_full(full);
         let undecided = Box::new(Undecided { controller, commands, now: cx.now.wall });
-        cx.fx.jobs.push(RunJob { id, job: Job::Decide(undecided) });
+        // Every shard has applied the last change, so this placement is the latest.
+        cx.fx.jobs.push(RunJob { id, job: Job::Decide(undecided, cx.placement.clone()) });
     }
 
     /// Commands are decided.
@@ -193,6 +196,7 @@ impl ActiveController {
         &mut self,
         id: EffectId,
         decided: Arc<Result<Decided, Undecidable>>,
+        defaults: Arc<DefaultOwners>,
         partitions: &mut Partitions,
         cx: &mut Context<'_>,
     ) {
@@ -206,7 +210,9 @@ impl ActiveController {
                 let decisions =
                     decisions.map(|(call, outcome)| Decision { call, outcome }).collect();
                 match change {
-                    Some(change) => return self.append(change, decisions, partitions, cx),
+                    Some(change) => {
+                        return self.append(change, defaults, decisions, partitions, cx);
+                    }
                     None => self.answer_commands(decisions, cx),
                 }
             }
@@ -223,12 +229,13 @@ impl ActiveController {
     fn append(
         &mut self,
         change: Change,
+        defaults: Arc<DefaultOwners>,
         decisions: Vec<Decision>,
         partitions: &mut Partitions,
         cx: &mut Context<'_>,
     ) {
         let (header, batch) = (change.header, change.batch.clone());
-        self.stage = Stage::Appending { change: Box::new(change), decisions };
+        self.stage = Stage::Appending { change: Box::new(change), defaults, decisions };
         let append = Append::new(TopicPartition::METADATA, header, batch);
         partitions.append_or_tell(append, Waiter::Controller, cx);
     }
@@ -239,9 +246,9 @@ impl ActiveController {
         &mut self,
         result: Result<(), AppendError>,
         cx: &mut Context<'_>,
-    ) -> Option<Arc<Delta>> {
-        let (change, decisions) = match std::mem::replace(&mut self.stage, Stage::Idle) {
-            Stage::Appending { change, decisions } => (change, decisions),
+    ) -> Option<(Arc<Delta>, Arc<DefaultOwners>)> {
+        let (change, defaults, decisions) = match std::mem::replace(&mut self.stage, Stage::Idle) {
+            Stage::Appending { change, defaults, decisions } => (change, defaults, decisions),
             other => {
                 self.stage = other;
                 return None;
@@ -258,7 +265,7 @@ impl ActiveController {
         let Change { controller, delta, .. } = *change;
         self.controller = controller;
         self.stage = Stage::Publishing { version: delta.version, decisions };
-        Some(delta)
+        Some((delta, defaults))
     }
 
     /// Every shard has applied the metadata up to this version.

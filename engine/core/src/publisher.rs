@@ -2,7 +2,8 @@
 //! tracks how far all have applied them. It does not know who committed them.
 //!
 //! Its input is a [`Delta`], which [`Delta::from_records`] or [`Delta::from_snapshot`] builds on a
-//! helper thread, since that work grows with the change.
+//! helper thread, since that work grows with the change. The same job finds the default owners of
+//! new replicas, by going on from the last placement that was published.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use crate::io::context::Context;
 use crate::io::message::{METADATA_SHARD, Message};
 use crate::io::setup::ShardSetup;
 use crate::metadata::{Delta, Image};
+use crate::placement::{DefaultOwners, Placement};
 
 /// Unapplied deltas with which a shard no longer counts as [behind](Publisher::behind).
 const UNAPPLIED: usize = 2;
@@ -21,18 +23,31 @@ const UNAPPLIED: usize = 2;
 pub(crate) struct Publisher {
     /// By shard: the image that it has applied, then those that it has been sent.
     shards: Vec<VecDeque<Arc<Image>>>,
+    /// With the latest image that any shard has been sent.
+    placement: Arc<Placement>,
 }
 
 impl Publisher {
     /// `None` on other shards than 0.
     pub(crate) fn new(setup: &ShardSetup) -> Option<Publisher> {
         let shards = vec![[setup.image.clone()].into(); usize::from(setup.shards)];
-        (setup.id == METADATA_SHARD).then_some(Publisher { shards })
+        (setup.id == METADATA_SHARD)
+            .then(|| Publisher { shards, placement: setup.placement().into() })
+    }
+
+    /// The default owners that the next change must keep.
+    pub(crate) fn placement(&self) -> &Arc<Placement> {
+        &self.placement
     }
 
     /// Sends the next committed change to every shard. Earlier ones need not be applied yet.
-    pub(crate) fn publish(&mut self, delta: &Arc<Delta>, cx: &mut Context<'_>) {
-        self.publish_to(cx.placement.shards(), delta, cx);
+    pub(crate) fn publish(
+        &mut self,
+        delta: &Arc<Delta>,
+        defaults: &Arc<DefaultOwners>,
+        cx: &mut Context<'_>,
+    ) {
+        self.publish_to(cx.placement.shards(), delta, defaults, cx);
     }
 
     /// The same for some shards, whose latest image is the one before the change.
@@ -40,14 +55,17 @@ impl Publisher {
         &mut self,
         shards: impl IntoIterator<Item = ShardId>,
         delta: &Arc<Delta>,
+        defaults: &Arc<DefaultOwners>,
         cx: &mut Context<'_>,
     ) {
+        assert!(delta.version >= self.placement.image().version(), "the metadata go back");
+        self.placement = self.placement.following(delta.image.clone(), defaults.clone()).into();
         for shard in shards {
             let images = &mut self.shards[usize::from(shard.0)];
             let (version, before) = (delta.version, latest(images).version());
             assert!(version > before, "metadata version {version} is published after {before}");
             images.push_back(delta.image.clone());
-            cx.send(shard, Message::Publish(delta.clone()));
+            cx.send(shard, Message::Publish(delta.clone(), defaults.clone()));
         }
     }
 
@@ -94,9 +112,13 @@ mod tests {
         image.into()
     }
 
+    fn publisher(shards: Vec<VecDeque<Arc<Image>>>) -> Publisher {
+        Publisher { shards, placement: ShardSetup::small([]).placement().into() }
+    }
+
     #[test]
     fn a_version_is_applied_when_the_slowest_shard_has_it() {
-        let mut publisher = Publisher { shards: vec![[0, 4, 9].map(image).into(); 3] };
+        let mut publisher = publisher(vec![[0, 4, 9].map(image).into(); 3]);
         // The shard, the version that it reports, and the version that all have then.
         let reports = [(0, 4, 0), (0, 9, 0), (1, 4, 0), (2, 4, 4), (2, 9, 4), (1, 9, 9)];
         for (shard, version, all) in reports {
@@ -108,7 +130,7 @@ mod tests {
     fn a_slow_shard_is_left_out_until_it_has_applied_a_delta() {
         let shards: [&[u64]; 4] = [&[4], &[0, 1, 2], &[3, 4], &[5]];
         let shards = shards.map(|all| all.iter().copied().map(image).collect()).into();
-        let mut publisher = Publisher { shards };
+        let mut publisher = publisher(shards);
         let behind = |publisher: &Publisher, version| {
             publisher.behind(version).map(|(old, shards)| (old.version(), shards))
         };

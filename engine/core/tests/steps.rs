@@ -119,7 +119,7 @@ impl World {
                 self.step(Event::Done(id, Outcome::Done));
             }
             if let Some(RunJob { id, job }) = self.jobs.pop_front() {
-                if let Job::Decide(undecided) = &job {
+                if let Job::Decide(undecided, _) = &job {
                     self.decided += undecided.commands.len();
                 }
                 self.step(Event::Finished(id, job.run()));
@@ -206,7 +206,7 @@ fn small_commands_go_together_and_a_large_one_goes_alone() {
     w.ask(create(102, 1, 1));
     let mut together = Vec::new();
     while let Some(RunJob { id, job }) = w.jobs.pop_front() {
-        let Job::Decide(undecided) = &job else { panic!("{job:?}") };
+        let Job::Decide(undecided, _) = &job else { panic!("{job:?}") };
         together.push(undecided.commands.len());
         w.step(Event::Finished(id, job.run()));
         w.end_turn();

@@ -1,9 +1,10 @@
 //! Where a partition is. Its directory is in the metadata. Each shard belongs to one directory, and
-//! which of those owns the partition is computed anew at every start: layout on disk does not
-//! depend on it.
+//! which of those owns the partition is [state](Owners) that every start makes anew: layout on disk
+//! does not depend on it.
 
 pub mod affinity;
 mod assignment;
+mod owners;
 mod pinning;
 mod shard_map;
 
@@ -15,6 +16,7 @@ use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::metadata::{Image, Topic};
 
 pub use assignment::{Slot, assign};
+pub use owners::{DefaultOwners, Owners};
 pub use shard_map::ShardMap;
 
 /// Kafka's reserved id for a replica that is older than directory assignments.
@@ -51,6 +53,7 @@ pub struct Placement {
     map: Arc<ShardMap>,
     directories: Arc<[DirectoryId]>,
     image: Arc<Image>,
+    owners: Owners,
     is_clustered: bool,
 }
 
@@ -67,7 +70,14 @@ impl Placement {
         image: Arc<Image>,
     ) -> Placement {
         let map = Arc::new(ShardMap::round_robin(shards, directories.len()));
-        Placement { broker, map, directories, image, is_clustered: false }
+        Placement {
+            broker,
+            map,
+            directories,
+            image,
+            owners: Owners::default(),
+            is_clustered: false,
+        }
     }
 
     /// The same with the shards on the cores and in the directories of `map`, if there is one.
@@ -110,6 +120,26 @@ impl Placement {
     #[must_use]
     pub fn with(&self, image: Arc<Image>) -> Placement {
         Placement { image, ..self.clone() }
+    }
+
+    /// The same at a later point, with its [default owners](Self::defaults_for).
+    #[must_use]
+    pub fn following(&self, image: Arc<Image>, defaults: Arc<DefaultOwners>) -> Placement {
+        let mut next = self.with(image);
+        next.owners.defaults = defaults;
+        next
+    }
+
+    /// The same with other owners.
+    #[must_use]
+    pub fn with_owners(&self, owners: Owners) -> Placement {
+        Placement { owners, ..self.clone() }
+    }
+
+    /// The owners that it goes by.
+    #[must_use]
+    pub fn owners(&self) -> &Owners {
+        &self.owners
     }
 
     /// The metadata that it goes by.
@@ -229,10 +259,18 @@ impl Placement {
     /// nobody has newer metadata.
     #[must_use]
     pub fn owner(&self, partition: TopicPartition) -> ShardId {
-        self.routed_directory(partition).map_or(ShardId(0), |one| self.owner_in(one, partition))
+        self.owners.claimant(partition).unwrap_or_else(|| self.default_owner(partition))
     }
 
-    /// The owner that a partition would have if no topic were pinned. It creates the log.
+    /// The owner of a partition when it is in this directory.
+    #[must_use]
+    pub fn owner_in(&self, directory: DirectoryIndex, partition: TopicPartition) -> ShardId {
+        let claimant = self.owners.claimant(partition);
+        let claimant = claimant.filter(|shard| self.directory_of(*shard) == directory);
+        claimant.unwrap_or_else(|| self.default_owner_in(directory, partition))
+    }
+
+    /// The shard that creates a partition's log, and has it until a pin or an order moves it.
     #[must_use]
     pub fn default_owner(&self, partition: TopicPartition) -> ShardId {
         let directory = self.routed_directory(partition);
@@ -254,13 +292,27 @@ impl Placement {
         directory: DirectoryIndex,
         partition: TopicPartition,
     ) -> ShardId {
-        // Of a topic's partitions a directory has about one in so many.
-        let shards = self.map.shards_of(directory);
-        shards[turn(partition) as usize / self.map.spread() % shards.len()]
+        match self.owners.defaults.seat(partition) {
+            Some(seat) if self.directory_of(seat.shard) == directory => seat.shard,
+            // A move sends its copy here before the metadata name the directory.
+            _ => {
+                let shards = self.map.shards_of(directory);
+                shards[self.turn(partition) as usize % shards.len()]
+            }
+        }
+    }
+
+    /// A number by which this broker's replicas of a topic go round any list of shards.
+    fn turn(&self, partition: TopicPartition) -> u32 {
+        match self.owners.defaults.seat(partition) {
+            Some(seat) => crc32c::crc32c(&partition.topic.0).wrapping_add_signed(seat.rank.into()),
+            None => turn(partition),
+        }
     }
 }
 
-/// The owner of a partition among `shards` shards that have one directory.
+/// The default owner of a partition of a single node's first topic, among `shards` shards that have
+/// one directory.
 #[must_use]
 pub fn owner(partition: TopicPartition, shards: u16) -> ShardId {
     ShardId((turn(partition) % u32::from(shards.max(1))) as u16)
@@ -318,28 +370,6 @@ mod tests {
             let expected = if differs { Location::NotHosted } else { *expected };
             let found = placement.in_cluster(true).location(TopicPartition { topic, index });
             assert_eq!(found, expected, "{name}, in a cluster");
-        }
-    }
-
-    #[test]
-    fn partitions_of_a_directory_spread_over_its_shards() {
-        for (shards, directories, expected) in [
-            (2, 2, &[60, 60][..]),
-            (4, 2, &[30, 30, 30, 30]),
-            (5, 2, &[20, 30, 20, 30, 20]),
-            (4, 3, &[20, 40, 40, 20]),
-        ] {
-            let ids = (0..directories).map(|id| DirectoryId([id as u8; 16])).collect();
-            let placement = Placement::new(BrokerId(1), shards, ids, Arc::default());
-            let mut counts = vec![0; usize::from(shards)];
-            for index in (0..120).map(PartitionIndex) {
-                let directory = DirectoryIndex(index.0 as u16 % directories);
-                let partition = TopicPartition { topic: TopicId([9; 16]), index };
-                let owner = placement.owner_in(directory, partition);
-                assert_eq!(placement.directory_of(owner), directory);
-                counts[usize::from(owner.0)] += 1;
-            }
-            assert_eq!(counts, expected);
         }
     }
 

@@ -54,6 +54,7 @@ use crate::sim::scenario::{Faults, Workloads};
 use crate::sim::tiers::Tiering;
 use crate::sim::trace::Detail;
 use crate::sim::world::env::Env;
+use crate::sim::world::node::orders::Orders;
 use crate::sim::world::{Due, Step};
 
 /// Fails the run unless the condition holds.
@@ -107,6 +108,7 @@ struct Cluster {
     controller: Controllers,
     network: Network,
     clients: Clients,
+    orders: Orders,
     audit: Audit,
     counters: Counters,
     /// The broker whose files get defects.
@@ -147,6 +149,7 @@ impl Cluster {
             controller: Controllers::new(&plan, Rng::stream(seed, "controller")),
             network: Network::new(plan.weather, Rng::stream(seed, "network")),
             clients: Clients::draw(&plan, Rng::stream(seed, "clients")),
+            orders: Orders::new(seed),
             env: Env::new(seed, setup, Faults::default(), detail),
             plan,
             agenda: BTreeMap::new(),
@@ -194,12 +197,23 @@ impl Cluster {
         }
     }
 
+    /// Until the healing, a step of a client may come with orders to one broker's shards.
+    fn order_moves(&mut self, client: usize) {
+        let at = (client + self.events as usize) % self.brokers.len();
+        if !self.is_healed && self.brokers[at].is_running() {
+            self.orders.give(&mut self.brokers[at].node, &mut self.env);
+        }
+    }
+
     fn act(&mut self, action: Action) -> Step<()> {
         match action {
             Action::Request(packet) => self.on_request(packet)?,
             Action::Response(call, response) => self.on_response(call, response)?,
             Action::Fail(call, failure) => self.complete(call, Err(failure))?,
-            Action::Client(number) => self.step_client(number)?,
+            Action::Client(number) => {
+                self.order_moves(number);
+                self.step_client(number)?;
+            }
             Action::Start(id) => self.start(id)?,
             Action::Stop(id, start) if self.broker(id).node.start == start => self.stop_ill(id),
             Action::Kill(id, start) if self.broker(id).node.start == start => {

@@ -120,6 +120,9 @@ impl Cluster {
         if let Some(broker) = self.brokers.iter().find(|broker| broker.node.is_moving()) {
             return Some(format!("{:?} has a log that is not on its owner", broker.node.id));
         }
+        if let Some(why) = self.brokers.iter().find_map(|broker| broker.node.misrouted()) {
+            return Some(why);
+        }
         // A late request may delete a topic.
         if state.topics.len() < self.plan.topics.len() {
             self.recall_operator();

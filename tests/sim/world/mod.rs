@@ -33,6 +33,7 @@ use corelog_core::share::state::Loss;
 
 use self::directories::Directories;
 use self::env::Env;
+use self::node::orders::Orders;
 use self::node::{Clock, Node, NodeDue};
 use self::replies::Delivery;
 use crate::sim::excuse::Excuse;
@@ -94,6 +95,7 @@ struct World {
     events: u64,
     model: Model,
     workload: Workload,
+    orders: Orders,
     /// What clients still do in this life.
     steps: u64,
     /// Microseconds between what clients do.
@@ -129,6 +131,7 @@ impl World {
             events: 0,
             model: Model::new(Excuses { offline: errors, full, ..Excuses::default() }),
             workload: Workload::new(seed, sizes.largest()),
+            orders: Orders::new(seed),
             steps: 0,
             pace: 1000,
             restart_at: None,
@@ -218,6 +221,7 @@ impl World {
             };
             self.node.arrive(&mut self.env, asking.home, event, Vec::new());
         }
+        self.orders.give(&mut self.node, &mut self.env);
         if self.env.rng.schedule.one_in(50) {
             self.pace = self.env.rng.schedule.pick(&[100, 300, 3_000, 50_000]);
         }

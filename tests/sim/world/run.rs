@@ -185,6 +185,7 @@ impl World {
             let why = if self.node.is_moving() { "a move does not end" } else { "no answer" };
             return check(self.workload.check_prompt(u64::MAX)).and(broken(why));
         }
+        self.node.misrouted().map_or(Ok(()), broken)?;
         self.append_everywhere()?;
         self.await_tiering()?;
         self.verify_mirrors()?;

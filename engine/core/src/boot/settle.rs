@@ -111,7 +111,7 @@ impl Settle {
         strays: Strays,
     ) -> Settle {
         let metadata = loaded.log.map(|log| (TopicPartition::METADATA, Recovered::Online(log)));
-        let (placement, directory) = (plan.placement(&loaded.image), plan.directory());
+        let (placement, directory) = (plan.placement(&loaded.image).at_start(), plan.directory());
         Settle {
             image: loaded.image,
             snapshots: loaded.snapshots,
@@ -410,6 +410,7 @@ impl Settle {
             defaults: plan.defaults.clone(),
             partitions: Vec::new(),
             image: self.image.clone(),
+            owners: self.placement.owners().clone(),
             controller,
             snapshots: self.snapshots.clone(),
             is_fenced: true,

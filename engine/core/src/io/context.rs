@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::id::{BrokerEpoch, CallId, EffectId, Now, ShardId, Ticket, TopicPartition};
 use crate::io::effect::{Effects, FileAction, FileEffect, Notice};
-use crate::io::handover::{Detours, HandoverMessage, HandoverStep};
+use crate::io::handover::{HandoverMessage, HandoverStep};
 use crate::io::loan::ToLender;
 use crate::io::message::{METADATA_SHARD, Message};
 use crate::io::peer::{Channel, PeerRequest, SendToPeer};
@@ -24,8 +24,6 @@ pub(crate) struct Context<'a> {
     pub(crate) shard: ShardId,
     /// Where partitions are, as far as this shard knows.
     pub(crate) placement: Arc<Placement>,
-    /// The partitions that their owners do not serve yet.
-    pub(crate) detours: Detours,
     /// Whether the broker has yet to register this start.
     pub(crate) is_fenced: bool,
     /// The epoch of this start's registration, once it is not fenced.
@@ -68,9 +66,9 @@ impl Context<'_> {
         }
     }
 
-    /// The shard that gets the requests for a partition: its owner, except during a handover.
+    /// The shard that gets the requests for a partition: its owner, as far as this one knows.
     pub(crate) fn route(&self, partition: TopicPartition) -> ShardId {
-        self.detours.shard_of(partition).unwrap_or_else(|| self.placement.owner(partition))
+        self.placement.owner(partition)
     }
 
     /// Sends a step of a handover, which waits until the receiver has this shard's metadata.

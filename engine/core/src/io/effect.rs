@@ -32,6 +32,7 @@ use crate::journal::commit::Seq;
 use crate::limits::Limit;
 use crate::log::{Allocation, Expired, FileLease, KeptRecords, Lack, Outline, Pages};
 use crate::metadata::Image;
+use crate::placement::Owners;
 
 /// What one turn wants done. Reused between turns: the driver drains the vectors.
 ///
@@ -66,6 +67,8 @@ pub struct Effects {
     pub notices: Vec<Notice>,
     /// The metadata that this shard now goes by. Not reported done.
     pub published: Option<Arc<Image>>,
+    /// The owners that this shard now routes by. Not reported done.
+    pub owners: Option<Owners>,
 }
 
 /// Writes one commit, O_DIRECT|O_DSYNC, into a recycled file. Memory, position and length are whole

@@ -1,19 +1,29 @@
 //! The messages with which a log passes between two shards of one directory
 //! (docs/design/placement.md).
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::id::{LeaderEpoch, ShardId, TopicPartition};
 use crate::log::{Life, SettledLog};
 
+/// Milliseconds after which an order lapses if its handover has not begun.
+pub const ORDER_MS: u64 = 5_000;
+
 /// A message about handovers.
 #[derive(Clone, Debug)]
 pub enum HandoverMessage {
-    /// To every shard: the sender serves these partitions although it does not own them.
-    Detour(Arc<[TopicPartition]>),
-    /// To every shard: it no longer does.
-    EndDetour(Arc<[TopicPartition]>),
+    /// To the owner: move a log to another shard. It replaces an earlier order. A shard ignores it
+    /// unless it has the log, and the placement [allows](crate::placement::Placement::allows) it.
+    Order {
+        /// The partition.
+        partition: TopicPartition,
+        /// Its next owner.
+        to: ShardId,
+    },
+    /// To every shard: the sender has these logs, and is not their default owner.
+    Claim(Arc<[TopicPartition]>),
+    /// To every shard: it no longer has them.
+    Release(Arc<[TopicPartition]>),
     /// A step of one partition's handover.
     Step {
         /// The partition.
@@ -29,11 +39,20 @@ pub enum HandoverMessage {
 #[derive(Clone, Debug)]
 pub enum HandoverStep {
     /// To the next owner: serve this log.
-    Log(Box<SettledLog>, LeaderEpoch, Receipt),
+    Log(Box<SettledLog>, LeaderEpoch, Receipt, Origin),
     /// To the previous owner: its manifest no longer needs the log.
     Recorded(Receipt),
     /// To the default owner: the log and its files are removed, so it may create another.
     Removed(Option<Life>),
+}
+
+/// Whose a log is that passes between shards, and why it does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Origin {
+    /// The receiver no longer knows this one if the topic is deleted meanwhile.
+    pub(crate) default_owner: ShardId,
+    /// Whether an order sends it, and not the pins.
+    pub(crate) is_ordered: bool,
 }
 
 /// Identifies one handover among those of its sender.
@@ -62,29 +81,4 @@ pub enum Delay {
     Moving,
     /// Acknowledgements, an ISR change, transaction markers or a compaction have not ended.
     Busy,
-}
-
-/// The partitions that are served by another shard than their owner, with that shard.
-#[derive(Debug, Default)]
-pub(crate) struct Detours(BTreeSet<(TopicPartition, ShardId)>);
-
-impl Detours {
-    /// Two shards may claim a partition until the end of one's detour has arrived.
-    pub(crate) fn shard_of(&self, partition: TopicPartition) -> Option<ShardId> {
-        if self.0.is_empty() {
-            return None;
-        }
-        let claims = (partition, ShardId(0))..=(partition, ShardId(u16::MAX));
-        self.0.range(claims).next().map(|(_, shard)| *shard)
-    }
-
-    pub(crate) fn add(&mut self, shard: ShardId, partitions: &[TopicPartition]) {
-        self.0.extend(partitions.iter().map(|partition| (*partition, shard)));
-    }
-
-    pub(crate) fn remove(&mut self, shard: ShardId, partitions: &[TopicPartition]) {
-        for partition in partitions {
-            self.0.remove(&(*partition, shard));
-        }
-    }
 }

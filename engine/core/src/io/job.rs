@@ -18,6 +18,7 @@ use crate::metadata::job::{Decided, Undecidable, Undecided};
 use crate::metadata::replay::{Replay, Replayed};
 use crate::metadata::snapshot::Snapshot;
 use crate::metadata::{Delta, Image};
+use crate::placement::{DefaultOwners, Placement};
 use crate::record::BatchHeader;
 use crate::record::records::{first_at_or_after, offset_of_max_timestamp};
 use crate::remote::Malformed;
@@ -45,8 +46,8 @@ pub enum Priority {
 /// What is to be worked out.
 #[derive(Debug)]
 pub enum Job {
-    /// What becomes of commands to the metadata.
-    Decide(Box<Undecided>),
+    /// What becomes of commands to the metadata, and of this placement.
+    Decide(Box<Undecided>, Arc<Placement>),
     /// Which record of a batch is wanted.
     Find(Find),
     /// Which topics a pattern matches.
@@ -65,8 +66,8 @@ pub enum Job {
     Install(Snapshot),
     /// Fetched metadata, to be replayed.
     Replay(Box<Replay>),
-    /// The delta from the first image to the second.
-    Compare(Arc<Image>, Arc<Image>),
+    /// The delta from the first image to the second, and what becomes of this placement there.
+    Compare(Arc<Image>, Arc<Image>, Arc<Placement>),
     /// A batch for a dead-letter topic.
     DeadLetters(BuildLetters),
     /// Batches for an object of the store.
@@ -79,7 +80,7 @@ pub enum Job {
 #[derive(Clone, Debug)]
 pub enum Finished {
     /// To [`Job::Decide`].
-    Decided(Arc<Result<Decided, Undecidable>>),
+    Decided(Arc<Result<Decided, Undecidable>>, Arc<DefaultOwners>),
     /// To [`Job::Find`].
     Found(Match),
     /// To [`Job::Match`].
@@ -97,7 +98,7 @@ pub enum Finished {
     /// To [`Job::Replay`].
     Replayed(Result<Replayed, String>),
     /// To [`Job::Compare`].
-    Compared(Arc<Delta>),
+    Compared(Arc<Delta>, Arc<DefaultOwners>),
     /// To [`Job::DeadLetters`].
     DeadLetters(LetterBatch),
     /// To [`Job::Pack`]; `None` if a batch is damaged.
@@ -111,7 +112,13 @@ impl Job {
     #[must_use]
     pub fn run(self) -> Finished {
         match self {
-            Job::Decide(undecided) => Finished::Decided(Arc::new(undecided.decide())),
+            Job::Decide(undecided, placement) => {
+                let decided = undecided.decide();
+                let change = decided.as_ref().ok().and_then(|decided| decided.change.as_ref());
+                let image = change.map_or(placement.image(), |change| &change.delta.image);
+                let defaults = placement.defaults_for(image);
+                Finished::Decided(Arc::new(decided), defaults)
+            }
             Job::Find(find) => Finished::Found(find.run()),
             Job::Match(lookup) => Finished::Matched(lookup.run()),
             Job::Assign(job) => Finished::Assigned(Box::new(job.run())),
@@ -127,7 +134,10 @@ impl Job {
             }
             Job::Pack(pack) => Finished::Packed(pack.run()),
             Job::Replay(replay) => Finished::Replayed(replay.run()),
-            Job::Compare(old, new) => Finished::Compared(Delta::from_snapshot(&old, &new).into()),
+            Job::Compare(old, new, placement) => {
+                let delta = Delta::from_snapshot(&old, &new);
+                Finished::Compared(delta.into(), placement.defaults_for(&new))
+            }
         }
     }
 }

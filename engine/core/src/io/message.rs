@@ -27,6 +27,7 @@ use crate::io::verify::{Verified, Verify};
 use crate::log::{Isolation, ReadError};
 use crate::metadata;
 use crate::metadata::record::BrokerId;
+use crate::placement::DefaultOwners;
 use crate::producer::ActiveProducer;
 use crate::transaction::request as transaction;
 use crate::transaction::request::TransactionError;
@@ -63,8 +64,8 @@ pub enum Message {
     Cancel(CallId),
     /// This part of an append call has `acks=0` and was refused for now. Precedes the answer.
     Returned(CallId, u32, Box<Append>),
-    /// The metadata has changed (from shard 0).
-    Publish(Arc<metadata::Delta>),
+    /// The metadata has changed, and its replicas have these default owners (from shard 0).
+    Publish(Arc<metadata::Delta>, Arc<DefaultOwners>),
     /// That change is applied here (to shard 0); carries the delta's version.
     Applied(u64),
     /// The broker is registered, and every shard has its new leader epochs (from shard 0).

@@ -15,7 +15,7 @@ use crate::limits::{COPY_SLAB_BYTES, DirectLimits, ManifestLimits, largest_batch
 use crate::log::{LogConfig, Retention};
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::metadata::{Command, Controller, Image};
-use crate::placement::{Placement, ShardMap};
+use crate::placement::{Owners, Placement, ShardMap};
 use crate::settings::cluster::ClusterSettings;
 use crate::settings::log::MetadataLimits;
 use crate::transaction::TransactionSettings;
@@ -129,6 +129,8 @@ pub struct ShardSetup {
     pub partitions: Vec<Adopted>,
     /// The topics that there are.
     pub image: Arc<Image>,
+    /// The owners of their logs.
+    pub owners: Owners,
     /// On shard 0: the metadata, replayed.
     pub controller: Option<Controller>,
     /// Their snapshots.
@@ -218,6 +220,7 @@ impl ShardSetup {
         Placement::new(self.broker, self.shards, self.directories.clone(), self.image.clone())
             .mapped(self.shard_map.clone())
             .in_cluster(self.limits.cluster.is_some())
+            .with_owners(self.owners.clone())
     }
 
     /// The shard's own directory.
@@ -250,6 +253,7 @@ impl ShardSetup {
             defaults,
             partitions,
             image: Arc::default(),
+            owners: Owners::default(),
             controller: None,
             snapshots: SnapshotFiles::default(),
             is_fenced: false,

@@ -281,7 +281,6 @@ mod tests {
                     fx: &mut Effects::default(),
                     own: Default::default(),
                     names: Default::default(),
-                    detours: Default::default(),
                 };
                 for (from, spent) in arrived.iter().filter(|(from, _)| *from != shard) {
                     throttle.on_spent(*from, *spent, cx);

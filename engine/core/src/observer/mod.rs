@@ -238,7 +238,8 @@ impl Observer {
         {
             let id = cx.next_effect();
             self.comparing = Some((id, shards));
-            cx.fx.jobs.push(RunJob { id, job: Job::Compare(old, new.clone()) });
+            let job = Job::Compare(old, new.clone(), publisher.placement().clone());
+            cx.fx.jobs.push(RunJob { id, job });
         }
     }
 
@@ -268,10 +269,10 @@ impl Observer {
         let result = match finished {
             Finished::Replayed(replayed) => self.on_replayed(replayed),
             Finished::Snapshot(encoded) => self.store.on_encoded(encoded, partitions, cx),
-            Finished::Compared(delta) => {
+            Finished::Compared(delta, defaults) => {
                 let (_, shards) = self.comparing.take().expect("images are being compared");
                 if !self.is_stopped {
-                    publisher.publish_to(shards, &delta, cx);
+                    publisher.publish_to(shards, &delta, &defaults, cx);
                 }
                 Ok(())
             }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use crate::id::{ShardId, TopicPartition};
 use crate::invariant;
 use crate::io::context::Context;
+use crate::io::handover::Origin;
 use crate::io::message::{Answer, Message, OwnerCall};
 use crate::io::notice::observer::ObserverNotice;
 use crate::io::request::Move;
@@ -125,7 +126,12 @@ impl Partitions {
     }
 
     /// Sends a drained log to another shard. Returns the segments and producers that were copied.
-    pub(crate) fn hand_over(&mut self, slot: LogSlot, to: ShardId, cx: &mut Context<'_>) -> usize {
+    pub(crate) fn hand_over(
+        &mut self,
+        slot: LogSlot,
+        to: (ShardId, Origin),
+        cx: &mut Context<'_>,
+    ) -> usize {
         let partition = self.storage.partition_of(slot);
         self.wake_watchers(slot);
         // The turn has ended already.

@@ -12,7 +12,7 @@ use crate::log::LogConfig;
 use crate::metadata::delta::Fate;
 use crate::metadata::record::BrokerId;
 use crate::metadata::{Delta, Image};
-use crate::placement::{Location, Placement};
+use crate::placement::{DefaultOwners, Location, Placement};
 use crate::tiered::grace::Grace;
 
 /// Partitions that are taken in, or let go of, in one step: about a millisecond's worth if each
@@ -31,7 +31,7 @@ pub(crate) struct Applying {
     /// These two are without the dynamic configs.
     defaults: Arc<LogConfig>,
     limits: ShardLimits,
-    deltas: VecDeque<Arc<Delta>>,
+    deltas: VecDeque<(Arc<Delta>, Arc<DefaultOwners>)>,
     /// How far the first is.
     at: Position,
     /// When it goes on, if there is one.
@@ -112,14 +112,15 @@ impl Applying {
     }
 
     /// The metadata has changed; whether that is to be taken in now, as nothing else is.
-    pub(super) fn push(&mut self, delta: Arc<Delta>) -> bool {
-        self.deltas.push_back(delta);
+    pub(super) fn push(&mut self, delta: Arc<Delta>, defaults: Arc<DefaultOwners>) -> bool {
+        self.deltas.push_back((delta, defaults));
         self.deltas.len() == 1
     }
 
-    /// Where partitions are by the change that is being taken in.
-    pub(super) fn placement(&self) -> Option<Placement> {
-        self.deltas.front().map(|delta| self.before.with(delta.image.clone()))
+    /// Where partitions are by the change that is being taken in, with the claims of `current`.
+    pub(super) fn placement(&self, current: &Placement) -> Option<Placement> {
+        let (delta, defaults) = self.deltas.front()?;
+        Some(current.following(delta.image.clone(), defaults.clone()))
     }
 
     pub(super) fn next_deadline(&self) -> Option<Instant> {
@@ -133,9 +134,9 @@ impl Applying {
         has_log: impl Fn(TopicPartition) -> bool,
         now: Now,
     ) -> (Vec<Change>, Option<Arc<Delta>>) {
-        let Some(delta) = self.deltas.front().cloned() else { return (Vec::new(), None) };
+        let Some((delta, owners)) = self.deltas.front().cloned() else { return (Vec::new(), None) };
         self.due = Some(now.instant);
-        let after = self.before.with(delta.image.clone());
+        let after = self.before.following(delta.image.clone(), owners);
         let defaults = DynamicConfigs::of(&delta.image, self.broker).log_defaults(&self.defaults);
         let (mut changes, mut looks) = (Vec::new(), LOOKS);
         while let Some(change) = delta.changes.get(self.at.change) {
@@ -162,7 +163,7 @@ impl Applying {
     }
 
     /// What a partition's fate means to a shard. A new log starts on its default owner; later
-    /// changes follow the log, which pins may have moved.
+    /// changes follow the log, which pins or orders may have moved.
     fn change(
         &mut self,
         partition: TopicPartition,
@@ -276,7 +277,7 @@ mod tests {
         setup.limits.cluster = Some(ClusterSettings::new(Vec::new()).into());
         let [first, second] = [0, 1].map(|shard| {
             let mut applying = Applying::new(&setup);
-            applying.push(Delta::from_snapshot(&old, &new).into());
+            applying.push(Delta::from_snapshot(&old, &new).into(), Arc::default());
             applying.next_piece(ShardId(shard), |_| false, Now::default()).0
         });
         assert!(matches!(first[..], [Change::Removed(_), ..]), "{first:?}");

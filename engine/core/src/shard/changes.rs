@@ -14,7 +14,7 @@ use crate::shard::apply::Change;
 impl Shard {
     /// Takes in the next piece of what has been published.
     pub(super) fn apply_piece(&mut self, cx: &mut Context<'_>) {
-        let Some(placement) = self.applying.placement() else { return };
+        let Some(placement) = self.applying.placement(&cx.placement) else { return };
         cx.placement = Arc::new(placement);
         self.partitions.set_placement(cx.placement.clone());
         self.handovers.follow_pins(cx);
@@ -32,6 +32,7 @@ impl Shard {
             self.share_states.topics_deleted(&delta.image, cx.now);
         }
         cx.fx.published = Some(delta.image.clone());
+        cx.fx.owners = Some(cx.placement.owners().clone());
         cx.send(METADATA_SHARD, Message::Applied(delta.version));
     }
 

@@ -1,6 +1,6 @@
-//! Hands the logs that a shard serves but does not own to their owners (docs/design/placement.md):
+//! Hands a shard's logs to other shards when pins or orders say so (docs/design/placement.md):
 //!
-//! misplaced, and served by a detour → frozen → flushed and drained → sent
+//! misplaced → frozen → flushed and drained → sent
 //!
 //! Shards apply the metadata at different times, and may skip versions. So they agree on nothing: a
 //! log is on exactly one shard or in one message, and that shard decides alone where it goes next.
@@ -12,10 +12,11 @@ use crate::delivery::Delivery;
 use crate::id::{Instant, ShardId, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::Notice;
-use crate::io::handover::{Delay, HandoverMessage, PinNotice};
+use crate::io::handover::{Delay, HandoverMessage, ORDER_MS, Origin, PinNotice};
 use crate::io::message::Message;
 use crate::metadata::image::Pins;
 use crate::partition::Partitions;
+use crate::placement::Placement;
 use crate::storage::LogSlot;
 
 /// Logs whose owners one turn looks up.
@@ -50,7 +51,7 @@ enum Stage {
     Frozen,
 }
 
-/// The logs of a shard that belong to other shards.
+/// The logs of a shard that belong to other shards, and those that have come from one.
 #[derive(Debug, Default)]
 pub(super) struct Handovers {
     /// The pins that the last sweep has started with.
@@ -61,23 +62,26 @@ pub(super) struct Handovers {
     queue: BTreeSet<(Instant, TopicPartition)>,
     /// With the end of the time to drain, once the log is flushed.
     frozen: BTreeMap<TopicPartition, Option<Instant>>,
-    /// The partitions that have entered or left `misplaced` since the shards were told.
+    /// The orders that are not carried out, with the times at which they lapse.
+    orders: BTreeMap<TopicPartition, (ShardId, Instant)>,
+    /// The logs that an order has brought here. They stay while the pins allow it.
+    ordered: BTreeSet<TopicPartition>,
+    /// The logs that this shard claims, with their default owners.
+    claimed: BTreeMap<TopicPartition, ShardId>,
+    /// The partitions that have entered or left `claimed` since the shards were told.
     unannounced: BTreeSet<TopicPartition>,
     due: Option<Instant>,
     next_notice: Instant,
 }
 
-/// The shard to which a log of this one belongs, if that is another.
-fn target(partition: TopicPartition, cx: &Context<'_>) -> Option<ShardId> {
-    let directory = cx.placement.directory_of(cx.shard);
-    let owner = cx.placement.owner_in(directory, partition);
-    let is_hosted = || {
-        cx.placement.image().has(partition) && cx.placement.directory(partition) == Some(directory)
-    };
-    (owner != cx.shard && is_hosted()).then_some(owner)
-}
-
 impl Handovers {
+    /// Recovery gives each log to its owner.
+    pub(super) fn new(shard: ShardId, placement: &Placement) -> Handovers {
+        let own = placement.owners().claims().filter(|(_, owner)| *owner == shard);
+        let claimed = own.map(|(partition, _)| (partition, placement.default_owner(partition)));
+        Handovers { claimed: claimed.collect(), ..Handovers::default() }
+    }
+
     pub(super) fn is_idle(&self) -> bool {
         self.sweep.is_none() && self.misplaced.is_empty() && self.unannounced.is_empty()
     }
@@ -95,6 +99,76 @@ impl Handovers {
         }
     }
 
+    /// The shard to which a log of this one belongs, if that is another, and what it is told.
+    fn target(&self, partition: TopicPartition, cx: &Context<'_>) -> Option<(ShardId, Origin)> {
+        let (placement, directory) = (&cx.placement, cx.placement.directory_of(cx.shard));
+        let allows = |shard: &ShardId| placement.allows(partition, *shard);
+        let order = self.orders.get(&partition).map(|(to, _)| *to).filter(allows);
+        let kept = || self.ordered.contains(&partition).then_some(cx.shard).filter(allows);
+        let to = order.or_else(kept);
+        let to = to.unwrap_or_else(|| placement.pinned_owner_in(directory, partition));
+        (to != cx.shard && allows(&to)).then(|| {
+            let default_owner = placement.default_owner_in(directory, partition);
+            (to, Origin { default_owner, is_ordered: order.is_some() })
+        })
+    }
+
+    /// A log is to move to another shard, or to stay on this one.
+    pub(super) fn on_order(
+        &mut self,
+        partition: TopicPartition,
+        to: ShardId,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        if partitions.slot(partition).is_none() || !cx.placement.allows(partition, to) {
+            return;
+        }
+        if to == cx.shard {
+            self.orders.remove(&partition);
+        } else {
+            self.orders.insert(partition, (to, cx.now.instant.plus_ms(ORDER_MS)));
+        }
+        self.consider(partition, partitions, cx);
+    }
+
+    /// Drops the orders that are overdue. A frozen log is sent or postponed first.
+    fn drop_lapsed(&mut self, partitions: &mut Partitions, cx: &mut Context<'_>) {
+        let lapsed = self.lapses().filter(|(_, at)| *at <= cx.now.instant);
+        for (partition, _) in Vec::from_iter(lapsed) {
+            self.orders.remove(&partition);
+            self.consider(partition, partitions, cx);
+        }
+    }
+
+    fn lapses(&self) -> impl Iterator<Item = (TopicPartition, Instant)> {
+        let all = self.orders.iter().map(|(partition, (_, at))| (*partition, *at));
+        all.filter(|(partition, _)| !self.frozen.contains_key(partition))
+    }
+
+    /// A log has come from another shard.
+    pub(super) fn note_arrival(
+        &mut self,
+        partition: TopicPartition,
+        origin: Origin,
+        cx: &Context<'_>,
+    ) {
+        if origin.is_ordered {
+            self.ordered.insert(partition);
+        }
+        if origin.default_owner != cx.shard {
+            self.claimed.insert(partition, origin.default_owner);
+            self.toggle(partition);
+        }
+    }
+
+    /// A log has left, or is removed. Returns its default owner, if that is another shard.
+    pub(super) fn note_departure(&mut self, partition: TopicPartition) -> Option<ShardId> {
+        self.orders.remove(&partition);
+        self.ordered.remove(&partition);
+        self.claimed.remove(&partition).inspect(|_| self.toggle(partition))
+    }
+
     /// Queues a log that belongs elsewhere, or takes one out that no longer does.
     pub(super) fn consider(
         &mut self,
@@ -103,13 +177,12 @@ impl Handovers {
         cx: &mut Context<'_>,
     ) {
         let slot = partitions.slot(partition);
-        let is_misplaced = slot.is_some() && target(partition, cx).is_some();
+        let is_misplaced = slot.is_some() && self.target(partition, cx).is_some();
         if is_misplaced == self.misplaced.contains_key(&partition) {
             return;
         }
         if is_misplaced {
             self.enqueue(partition, cx.now.instant);
-            self.toggle(partition);
         } else if let (Some(slot), true) = (slot, self.forget(partition)) {
             partitions.unfreeze(slot, cx);
         }
@@ -121,12 +194,11 @@ impl Handovers {
         self.queue.insert((at, partition));
     }
 
-    /// Ends a partition's detour. Returns whether it was frozen.
+    /// A log is no longer misplaced. Returns whether it was frozen.
     fn forget(&mut self, partition: TopicPartition) -> bool {
         if let Some(Stage::Queued(at)) = self.misplaced.remove(&partition) {
             self.queue.remove(&(at, partition));
         }
-        self.toggle(partition);
         self.frozen.remove(&partition).is_some()
     }
 
@@ -152,6 +224,7 @@ impl Handovers {
             self.sweep = held.get(LOOKS).map(|(slot, _)| *slot);
             held.iter().take(LOOKS).for_each(|(_, one)| self.consider(*one, partitions, cx));
         }
+        self.drop_lapsed(partitions, cx);
         self.due = self.sweep.map(|_| cx.now.instant);
         let delay = partitions.storage().handover_delay();
         if delay.is_some() || !partitions.storage().is_working() {
@@ -164,6 +237,7 @@ impl Handovers {
             let drained = self.frozen.values().flatten().copied();
             self.due = drained.chain(queued.map(|(at, _)| *at)).chain(self.due).min();
         }
+        self.due = self.lapses().map(|(_, at)| at).chain(self.due).min();
         self.announce(cx);
     }
 
@@ -213,7 +287,7 @@ impl Handovers {
         let (now, mut copied) = (cx.now.instant, 0);
         for partition in Vec::from_iter(self.frozen.keys().copied()) {
             let slot = partitions.slot(partition).expect("a frozen partition has a log");
-            let Some(to) = target(partition, cx) else {
+            let Some((to, origin)) = self.target(partition, cx) else {
                 // The sweep has not come to it yet.
                 self.consider(partition, partitions, cx);
                 continue;
@@ -235,8 +309,9 @@ impl Handovers {
                 self.due = Some(now);
             } else {
                 delivery.hand_over(partition, to, cx);
-                copied += partitions.hand_over(slot, to, cx);
+                copied += partitions.hand_over(slot, (to, origin), cx);
                 self.forget(partition);
+                self.note_departure(partition);
             }
         }
     }
@@ -254,21 +329,22 @@ impl Handovers {
         partitions.unfreeze(partitions.slot(partition).expect("a frozen partition has a log"), cx);
     }
 
+    /// Reports a pin that is not met. An order just lapses.
     fn report(&mut self, partition: TopicPartition, delay: Delay, cx: &mut Context<'_>) {
-        if self.next_notice <= cx.now.instant {
+        if self.next_notice <= cx.now.instant && !self.orders.contains_key(&partition) {
             self.next_notice = cx.now.instant.plus_ms(NOTICE_MS);
             cx.notice(Notice::Pin(PinNotice::Delayed(partition, delay)));
         }
     }
 
-    /// Tells all shards of the detours that have begun or ended.
+    /// Tells all shards of the claims that have begun or ended.
     fn announce(&mut self, cx: &mut Context<'_>) {
         let changed = std::mem::take(&mut self.unannounced).into_iter();
         let (begun, ended): (Vec<_>, Vec<_>) =
-            changed.partition(|partition| self.misplaced.contains_key(partition));
+            changed.partition(|partition| self.claimed.contains_key(partition));
         let messages = [
-            (!begun.is_empty()).then(|| HandoverMessage::Detour(Arc::from(begun))),
-            (!ended.is_empty()).then(|| HandoverMessage::EndDetour(Arc::from(ended))),
+            (!begun.is_empty()).then(|| HandoverMessage::Claim(Arc::from(begun))),
+            (!ended.is_empty()).then(|| HandoverMessage::Release(Arc::from(ended))),
         ];
         for message in messages.into_iter().flatten() {
             for shard in cx.placement.shards() {

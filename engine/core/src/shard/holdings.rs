@@ -4,6 +4,7 @@
 use crate::id::{Offset, TopicPartition};
 use crate::io::loan::BufferUsage;
 use crate::log::Log;
+use crate::placement::Placement;
 use crate::shard::Shard;
 
 /// What a shard holds.
@@ -90,6 +91,12 @@ impl Shard {
     #[must_use]
     pub fn log(&self, partition: TopicPartition) -> Option<&Log> {
         self.partitions.storage().log(self.partitions.online(partition)?).ok()
+    }
+
+    /// Where partitions are, as far as this shard knows.
+    #[must_use]
+    pub fn placement(&self) -> &Placement {
+        self.partitions.placement()
     }
 
     /// Whether a partition is on its way to or from this shard.

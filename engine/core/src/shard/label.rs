@@ -158,7 +158,7 @@ impl Message {
             Message::Returned(..) => Label::of("a batch that is to be retried"),
             Message::Wake(_) => Label::of("a fetch that is woken"),
             Message::Cancel(_) => Label::of("a call that nobody waits for"),
-            Message::Publish(_) => Label::of("changed metadata"),
+            Message::Publish(..) => Label::of("changed metadata"),
             Message::Applied(_) => Label::of("metadata taken in"),
             Message::Registered(_) => Label::of("the broker's registration"),
             Message::DirectoryOffline => Label::of("a directory that is offline"),

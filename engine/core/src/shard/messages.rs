@@ -7,6 +7,7 @@ use crate::io::context::Context;
 use crate::io::download::DownloadMessage::{Deferred, Spent};
 use crate::io::message::{Answer, Message, OwnerCall};
 use crate::metadata::{Command, Delta};
+use crate::placement::DefaultOwners;
 use crate::shard::{Shard, disk_reports};
 
 impl Shard {
@@ -19,7 +20,7 @@ impl Shard {
             Message::Wake(id) => self.on_wake(id, cx),
             Message::Cancel(id) => self.on_cancel(OwnerCall { from, id }, cx),
             Message::Handover(message) => self.on_handover(from, message, cx),
-            Message::Publish(delta) => self.on_publish(delta, cx),
+            Message::Publish(delta, defaults) => self.on_publish(delta, defaults, cx),
             Message::Applied(version) => self.on_applied(from, version, cx),
             Message::Registered(epoch) => self.on_registered(epoch, cx),
             Message::DirectoryOffline => self.on_directory_offline(from, cx),
@@ -70,9 +71,14 @@ impl Shard {
         }
     }
 
-    fn on_publish(&mut self, delta: Arc<Delta>, cx: &mut Context<'_>) {
+    fn on_publish(
+        &mut self,
+        delta: Arc<Delta>,
+        defaults: Arc<DefaultOwners>,
+        cx: &mut Context<'_>,
+    ) {
         self.note_published(&delta.image);
-        if self.applying.push(delta) {
+        if self.applying.push(delta, defaults) {
             self.apply_piece(cx);
         }
     }

@@ -40,7 +40,6 @@ use crate::id::{Now, ShardId};
 use crate::io::context::{Context, Names};
 use crate::io::effect::Effects;
 use crate::io::event::Event;
-use crate::io::handover::Detours;
 use crate::io::message::Message;
 use crate::io::request::Request;
 use crate::io::setup::ShardSetup;
@@ -95,7 +94,6 @@ pub struct Shard {
     applying: Applying,
     handovers: Handovers,
     takeovers: Takeovers,
-    detours: Detours,
     registering: Registering,
     disk_reports: DiskReports,
     full_shards: FullShards,
@@ -150,9 +148,8 @@ impl Shard {
             watch,
             is_clustered,
             applying,
-            handovers: Handovers::default(),
+            handovers: Handovers::new(setup.id, &placement),
             takeovers: Takeovers::new(&setup.image),
-            detours: Detours::default(),
             registering: Registering::new(setup.is_fenced, setup.registration),
             disk_reports,
             full_shards: FullShards::new(shards),
@@ -273,24 +270,14 @@ impl Shard {
         effects: &mut Effects,
         act: impl FnOnce(&mut Shard, &mut Context<'_>),
     ) {
-        let (own, detours) = (mem::take(&mut self.own), mem::take(&mut self.detours));
+        let own = mem::take(&mut self.own);
         let (placement, names) = (self.partitions.placement().clone(), self.names);
         let (shard, is_fenced) = (self.id, self.registering.is_fenced());
         let (broker_epoch, fx) = (self.registering.broker_epoch(), effects);
-        let cx = &mut Context {
-            shard,
-            placement,
-            detours,
-            is_fenced,
-            broker_epoch,
-            now,
-            fx,
-            own,
-            names,
-        };
+        let cx = &mut Context { shard, placement, is_fenced, broker_epoch, now, fx, own, names };
         act(self, cx);
         while self.route_next(cx) {}
-        (self.own, self.detours) = (mem::take(&mut cx.own), mem::take(&mut cx.detours));
+        self.own = mem::take(&mut cx.own);
         self.names = cx.names;
     }
 }

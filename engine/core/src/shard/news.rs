@@ -32,8 +32,8 @@ impl Shard {
                 } else if let (Some(controller), Some(publisher)) =
                     (&mut self.controller, &mut self.publisher)
                 {
-                    if let Some(committed) = controller.on_batch(result, cx) {
-                        publisher.publish(&committed, cx);
+                    if let Some((delta, defaults)) = controller.on_batch(result, cx) {
+                        publisher.publish(&delta, &defaults, cx);
                     }
                     controller.snapshot_if_due(&mut self.partitions, cx);
                 }
@@ -128,9 +128,9 @@ impl Shard {
         }
         match finished {
             Finished::Found(found) => self.partitions.on_match(id, found, cx),
-            Finished::Decided(decided) => {
+            Finished::Decided(decided, defaults) => {
                 if let Some(controller) = &mut self.controller {
-                    controller.on_decided(id, decided, &mut self.partitions, cx);
+                    controller.on_decided(id, decided, defaults, &mut self.partitions, cx);
                 }
             }
             Finished::Snapshot(encoded) => {

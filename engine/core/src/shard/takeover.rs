@@ -13,7 +13,7 @@ use crate::io::handover::{HandoverMessage, HandoverStep, Receipt};
 use crate::log::{LogConfig, SettledLog};
 use crate::metadata::Image;
 use crate::metadata::image::Pins;
-use crate::placement::Location;
+use crate::placement::{Location, Owners};
 use crate::shard::Shard;
 use crate::shard::apply::Change;
 use crate::shard::handover::COPIED;
@@ -31,8 +31,8 @@ struct Removal {
     partition: TopicPartition,
     /// Its previous shard, if this one has not recorded it.
     sender: Option<(ShardId, Receipt)>,
-    /// Whether another shard is its default owner.
-    is_borrowed: bool,
+    /// Its default owner, if that is another shard.
+    lender: Option<ShardId>,
 }
 
 /// The handover steps that a shard has received, and the removals that it has to report.
@@ -78,12 +78,26 @@ impl Shard {
         cx: &mut Context<'_>,
     ) {
         match message {
-            HandoverMessage::Detour(partitions) => cx.detours.add(from, &partitions),
-            HandoverMessage::EndDetour(partitions) => cx.detours.remove(from, &partitions),
+            HandoverMessage::Order { partition, to } => {
+                self.handovers.on_order(partition, to, &mut self.partitions, cx);
+            }
+            HandoverMessage::Claim(logs) => self.reroute(|owners| owners.claim(from, &logs), cx),
+            HandoverMessage::Release(logs) => {
+                self.reroute(|owners| owners.release(from, &logs), cx)
+            }
             HandoverMessage::Step { partition, version, step } => {
                 self.takeovers.inbox.push_back((from, partition, version, step));
             }
         }
+    }
+
+    /// Changes the owners that this shard and its driver route by.
+    fn reroute(&mut self, change: impl FnOnce(&mut Owners), cx: &mut Context<'_>) {
+        let mut owners = cx.placement.owners().clone();
+        change(&mut owners);
+        cx.placement = Arc::new(cx.placement.with_owners(owners.clone()));
+        self.partitions.set_placement(cx.placement.clone());
+        cx.fx.owners = Some(owners);
     }
 
     /// Advances the handovers, if there are any.
@@ -125,7 +139,8 @@ impl Shard {
             let next = self.takeovers.inbox.pop_front_if(|(.., version, _)| *version <= applied);
             let Some((from, partition, _, step)) = next else { return };
             match step {
-                HandoverStep::Log(log, epoch, receipt) => {
+                HandoverStep::Log(log, epoch, receipt, origin) => {
+                    self.handovers.note_arrival(partition, origin, cx);
                     copied += log.image.segments.len() + log.image.producers.len();
                     let config = self.config_of(partition.topic, &mut config);
                     self.receive((partition, config), (*log, epoch), (from, receipt), cx);
@@ -188,12 +203,11 @@ impl Shard {
 
     /// A log of this shard was removed, or has moved to another directory.
     pub(super) fn note_removal(&mut self, partition: TopicPartition, cx: &Context<'_>) {
-        let directory = cx.placement.directory_of(self.id);
-        let is_borrowed = cx.placement.default_owner_in(directory, partition) != self.id;
+        let lender = self.handovers.note_departure(partition);
         let sender = self.partitions.storage_mut().transfers_mut().take_unconfirmed(partition);
-        if is_borrowed || sender.is_some() {
+        if lender.is_some() || sender.is_some() {
             let check_at = cx.now.instant.plus_ms(REMOVAL_MS);
-            self.takeovers.removals.push_back(Removal { check_at, partition, sender, is_borrowed });
+            self.takeovers.removals.push_back(Removal { check_at, partition, sender, lender });
         }
     }
 
@@ -212,8 +226,8 @@ impl Shard {
             if let Some((sender, receipt)) = removal.sender {
                 cx.send_handover(sender, removal.partition, HandoverStep::Recorded(receipt));
             }
-            if removal.is_borrowed {
-                storage.report_removal(removal.partition, cx);
+            if let Some(lender) = removal.lender {
+                storage.report_removal(removal.partition, lender, cx);
             }
         }
         let next = removals.front().map(|removal| removal.check_at);

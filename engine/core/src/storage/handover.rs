@@ -9,7 +9,7 @@ use std::sync::Arc;
 use crate::id::{LeaderEpoch, ShardId, TopicPartition};
 use crate::io::context::Context;
 use crate::io::event::{Adopted, Health};
-use crate::io::handover::{Delay, HandoverStep, Receipt};
+use crate::io::handover::{Delay, HandoverStep, Origin, Receipt};
 use crate::log::{DeletedFile, Life, LogConfig, ManifestEntry, ReadError, SettledLog};
 use crate::storage::cut::Cutting;
 use crate::storage::transfers::Transfers;
@@ -98,7 +98,12 @@ impl Storage {
     }
 
     /// Sends a flushed log to its next shard. Returns the segments and producers that were copied.
-    pub(crate) fn send_log(&mut self, slot: LogSlot, to: ShardId, cx: &mut Context<'_>) -> usize {
+    pub(crate) fn send_log(
+        &mut self,
+        slot: LogSlot,
+        (to, origin): (ShardId, Origin),
+        cx: &mut Context<'_>,
+    ) -> usize {
         let partition = self.logs[&slot].log.partition();
         let deleted = self.deleted_files.take_queue(partition);
         let log = self.any_log_mut(slot);
@@ -107,10 +112,10 @@ impl Storage {
         let cost = image.segments.len() + image.producers.len() + deleted.len();
         let receipt = self.transfers.send(partition, slot);
         self.departures.note_moved(slot);
-        if cx.placement.default_owner_in(self.directory, partition) == self.shard {
+        if origin.default_owner == self.shard {
             self.transfers.lend(partition);
         }
-        let step = HandoverStep::Log(Box::new(settled), epoch, receipt);
+        let step = HandoverStep::Log(Box::new(settled), epoch, receipt, origin);
         cx.send_handover(to, partition, step);
         cost
     }
@@ -156,12 +161,16 @@ impl Storage {
     }
 
     /// Tells a removed log's default owner that it may create the next one.
-    pub(crate) fn report_removal(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
+    pub(crate) fn report_removal(
+        &mut self,
+        partition: TopicPartition,
+        to: ShardId,
+        cx: &mut Context<'_>,
+    ) {
         if cx.placement.image().has(partition) && !self.departed.has_empty_log(partition) {
             self.transfers.add_tombstone(partition);
             self.wants_turn = true;
         }
-        let to = cx.placement.default_owner_in(self.directory, partition);
         cx.send_handover(to, partition, HandoverStep::Removed(self.departed.life(partition)));
     }
 

@@ -30,16 +30,9 @@ pub(crate) struct Transfers {
 impl Transfers {
     /// Recovery gives each log to its owner.
     pub(super) fn new(setup: &ShardSetup) -> Transfers {
-        if setup.image.pins().is_empty() {
-            return Transfers::default();
-        }
-        let (placement, directory) = (setup.placement(), setup.directory());
-        let all = setup.image.topics_by_id().flat_map(|topic| topic.partitions_from(0));
-        let lent = all.filter(|partition| {
-            placement.default_owner_in(directory, *partition) == setup.id
-                && placement.directory(*partition) == Some(directory)
-                && placement.owner(*partition) != setup.id
-        });
+        let placement = setup.placement();
+        let claimed = setup.owners.claims().map(|(partition, _)| partition);
+        let lent = claimed.filter(|partition| placement.default_owner(*partition) == setup.id);
         Transfers { lent: lent.collect(), ..Transfers::default() }
     }
 

@@ -1,4 +1,4 @@
-//! Logs that pins hand from one shard to another: at every step, and when a step cannot be taken.
+//! Logs that pins and orders hand to other shards: at every step, and when a step cannot be taken.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,7 +7,8 @@ use corelog_core::file::ManifestName;
 use corelog_core::id::{Offset, ShardId};
 use corelog_core::io::effect::{FileAction, FileEffect, Notice};
 use corelog_core::io::event::{Event, Failure, Outcome};
-use corelog_core::io::handover::{Delay, PinNotice};
+use corelog_core::io::handover::{Delay, HandoverMessage, ORDER_MS, PinNotice};
+use corelog_core::io::message::Message;
 use corelog_core::io::request::{DeletedRange, Reply, Request, Target};
 use corelog_core::metadata::command::{
     AlterConfigs, Alteration, Clamp, Configured, CreateTopics, Defaults, Limits, Mode, NewTopic,
@@ -44,6 +45,13 @@ fn pinned(cores: &str) -> Record {
         name: PINNED_CORES.to_owned(),
         value: Some(cores.to_owned()),
     })
+}
+
+/// Orders a log to a shard. Every shard gets the order, and only its owner may act.
+fn order(broker: &mut Broker, index: u32, to: u16) {
+    let order = HandoverMessage::Order { partition: partition(index), to: ShardId(to) };
+    let event = || Event::Message(ShardId(0), Message::Handover(order.clone()));
+    broker.settle((0..broker.shards.len()).map(|at| (at, event())).collect());
 }
 
 /// The shards that serve a partition.
@@ -123,6 +131,51 @@ fn no_acknowledged_batch_is_lost_wherever_handovers_are_killed() {
             }
         }
     }
+}
+
+#[test]
+fn an_order_moves_a_log_as_far_as_the_pins_allow() {
+    let (mut broker, index) = (filled(Directory::default(), 0), index_on(0));
+    // A new pin, or else an order; the shard that has the log then.
+    let rows = [
+        (Err(1), 1),
+        (Ok("0-1"), 1),
+        (Err(0), 0),
+        (Ok("1"), 1),
+        (Err(0), 1),
+        (Ok(""), 0),
+        (Err(1), 1),
+        (Ok("9"), 1),
+        (Err(1), 1),
+        (Err(0), 0),
+    ];
+    for (count, (step, shard)) in (0..).zip(rows) {
+        match step {
+            Ok(cores) => assert!(pin(&mut broker, cores)),
+            Err(to) => order(&mut broker, index, to),
+        }
+        broker.pass(100);
+        let routes = broker.shards.iter().map(|one| one.placement().owner(partition(index)).0);
+        assert_eq!(Vec::from_iter(routes), [shard; 2], "row {count}");
+        assert!(serving(&broker, index) == [shard] && broker.append(index, count), "row {count}");
+        let mut again = Broker::start(&mut broker.directory.clone(), 1 + count as u16 % 3);
+        assert_eq!(again.as_mut().expect("it starts").read(index), Ok(count + 1));
+    }
+}
+
+#[test]
+fn an_order_lapses_without_a_warning_while_the_disk_is_full() {
+    let (mut broker, index) = (filled(Directory::default(), 3), index_on(1));
+    broker.held_appends = Some(Vec::new());
+    order(&mut broker, index, 0);
+    broker.end_held_append(Some(Failure::Full));
+    broker.pass(ORDER_MS);
+    assert!(!broker.shards.iter().any(Shard::is_moving));
+    broker.held_appends = None;
+    broker.disk_free(1 << 40);
+    broker.pass(5_000);
+    assert_eq!((serving(&broker, index), broker.read(index)), (vec![1], Ok(3)));
+    assert!(!broker.notices.iter().any(|one| matches!(one, Notice::Pin(_))));
 }
 
 #[test]

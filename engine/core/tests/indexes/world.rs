@@ -281,7 +281,7 @@ impl World {
 
     fn publish(&mut self, changes: Vec<Change>) {
         let delta = Delta { version: 1, image: Arc::default(), changes };
-        self.step(Event::Message(ShardId(0), Message::Publish(Arc::new(delta))));
+        self.step(Event::Message(ShardId(0), Message::Publish(Arc::new(delta), Arc::default())));
     }
 
     /// Appends a batch of one record of so many bytes.

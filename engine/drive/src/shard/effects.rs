@@ -80,6 +80,9 @@ impl<S: Service> EffectHandler<S> {
         ring.flush_io()?;
         drop(ring);
         self.send(effects);
+        if let Some(owners) = effects.owners.take() {
+            self.state.placement.replace_with(|placement| placement.with_owners(owners));
+        }
         // A reply may refer to the metadata that is published with it.
         if let Some(image) = effects.published.take() {
             self.state.publish(&image);

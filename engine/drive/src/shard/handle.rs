@@ -176,7 +176,7 @@ impl ShardHandle {
         self.0.placement.borrow().image().version()
     }
 
-    /// The shard that owns a partition, by that image.
+    /// The shard that has a partition, as far as this one knows.
     #[must_use]
     pub fn owner_of(&self, partition: TopicPartition) -> ShardId {
         self.0.placement.borrow().owner(partition)

@@ -1,31 +1,50 @@
-//! The owner of a partition while topics are pinned to cores (docs/design/placement.md).
+//! The shards that pins of topics to cores leave to a partition (docs/design/placement.md).
 
 use crate::id::{DirectoryIndex, ShardId, TopicPartition};
 use crate::metadata::image::CoreSet;
-use crate::placement::{Placement, turn};
+use crate::placement::Placement;
 
 impl Placement {
-    /// The shard that owns a partition when it is in this directory.
+    /// Whether an order may put a partition's log on this shard: it is in the partition's
+    /// directory, and no pin forbids it.
     #[must_use]
-    pub fn owner_in(&self, directory: DirectoryIndex, partition: TopicPartition) -> ShardId {
+    pub fn allows(&self, partition: TopicPartition, shard: ShardId) -> bool {
+        let (directory, pins) = (self.directory_of(shard), self.image.pins());
+        if !self.image.has(partition) || self.directory(partition) != Some(directory) {
+            return false;
+        }
+        let is_met = |cores: &&CoreSet| self.shards_on(directory, cores).next().is_some();
+        match pins.of(partition.topic).filter(is_met) {
+            Some(cores) => cores.contains(self.core_of(shard)),
+            None => self.is_free(shard) || !self.shards_of(directory).any(|one| self.is_free(one)),
+        }
+    }
+
+    /// Whether no topic is pinned to a shard's core.
+    fn is_free(&self, shard: ShardId) -> bool {
+        !self.image.pins().reserved().contains(self.core_of(shard))
+    }
+
+    /// The shard of this directory where a log belongs by the pins, unless an order says otherwise.
+    #[must_use]
+    pub fn pinned_owner_in(&self, directory: DirectoryIndex, partition: TopicPartition) -> ShardId {
         let (default, pins) = (self.default_owner_in(directory, partition), self.image.pins());
         if pins.is_empty() || partition == TopicPartition::METADATA {
             return default;
         }
+        let turn = self.turn(partition);
         let pinned = pins.of(partition.topic).and_then(|cores| {
             let count = self.shards_on(directory, cores).count();
-            self.shards_on(directory, cores).nth(spread(partition, count, self.map.spread())?)
+            self.shards_on(directory, cores).nth((turn as usize).checked_rem(count)?)
         });
         if let Some(shard) = pinned {
             return shard;
         }
-        let is_free = |shard: &ShardId| !pins.reserved().contains(self.core_of(*shard));
-        if is_free(&default) {
+        if self.is_free(default) {
             return default;
         }
         // Rendezvous hashing: a further pin moves only the partitions on its own cores.
-        let turn = turn(partition);
-        let free = self.map.shards_of(directory).iter().copied().filter(is_free);
+        let free = self.shards_of(directory).filter(|shard| self.is_free(*shard));
         free.max_by_key(|shard| weight(turn, *shard)).unwrap_or(default)
     }
 
@@ -40,16 +59,6 @@ impl Placement {
     }
 }
 
-/// The position of a partition among `shards` shards; `None` if there is none. The result is even
-/// both for all partitions of a topic, which an operator may move to one directory, and for one in
-/// every `directories`, which a directory gets by default.
-fn spread(partition: TopicPartition, shards: usize, directories: usize) -> Option<usize> {
-    // The least common multiple: after it, the default partitions would repeat their shards.
-    let period = (1..=directories).map(|n| n * shards).find(|n| n.is_multiple_of(directories))?;
-    let shift = (partition.index.0 as usize).checked_div(period)? % (shards * directories / period);
-    Some((turn(partition) as usize + shift) % shards)
-}
-
 /// A hash of a partition and a shard, by the finaliser of SplitMix64.
 fn weight(turn: u32, shard: ShardId) -> u64 {
     let key = (u64::from(turn) << 16) | u64::from(shard.0);
@@ -60,8 +69,6 @@ fn weight(turn: u32, shard: ShardId) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
     use super::*;
     use crate::id::{PartitionIndex, TopicId};
     use crate::metadata::image::PINNED_CORES;
@@ -93,7 +100,7 @@ mod tests {
         let topic = TopicId([topic; 16]);
         let all =
             (0..PARTITIONS).map(|index| TopicPartition { topic, index: PartitionIndex(index) });
-        all.map(|partition| placement.owner_in(DirectoryIndex(0), partition).0).collect()
+        all.map(|partition| placement.pinned_owner_in(DirectoryIndex(0), partition).0).collect()
     }
 
     #[test]
@@ -118,19 +125,6 @@ mod tests {
                 assert!(shards.iter().all(|one| count(one).abs_diff(even) < even / 5), "{cores}");
             }
             assert_eq!(placement.owner(TopicPartition::METADATA), ShardId(0), "{cores}");
-        }
-    }
-
-    #[test]
-    fn a_topic_uses_all_its_cores_whichever_partitions_the_directory_has() {
-        for (directories, cores) in [(1, 3), (2, 2), (2, 3), (4, 2), (4, 4), (4, 6)] {
-            let shards = u16::from(directories) * cores;
-            let owners = owners(&placement(shards, directories, &["0-99"]), 1);
-            let (step, cores) = (usize::from(directories), usize::from(cores));
-            for (first, step) in [(0, 1), (0, step), (step - 1, step)] {
-                let used = BTreeSet::from_iter(owners.iter().skip(first).step_by(step).take(cores));
-                assert_eq!(used.len(), cores, "{directories} directories, step {step}");
-            }
         }
     }
 

@@ -45,11 +45,6 @@ impl ShardMap {
         self.dedicated
     }
 
-    /// The number of directories over which a topic's partitions are spread.
-    pub(super) fn spread(&self) -> usize {
-        (self.directories() - usize::from(self.dedicated.is_some())).max(1)
-    }
-
     /// Shard n is on core n, and the shards go round the directories.
     ///
     /// # Panics

@@ -4,6 +4,7 @@
 mod boot;
 mod files;
 pub(crate) mod loans;
+pub(crate) mod orders;
 mod perform;
 mod spares;
 #[cfg(test)]

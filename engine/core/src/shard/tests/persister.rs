@@ -7,7 +7,6 @@ use crate::coordinate::Persister;
 use crate::id::{BrokerEpoch, CallId, Instant, LeaderEpoch, Now, Offset, ShardId};
 use crate::io::context::{Context, Names};
 use crate::io::effect::Effects;
-use crate::io::handover::Detours;
 use crate::io::message::{Answer, Message};
 use crate::io::peer::{Channel, PeerFailure, PeerResponse};
 use crate::lifecycle::tests::controller::{Controller, DIRECTORY, ME, TOPIC, partition, settings};
@@ -43,7 +42,6 @@ fn a_read_waits_for_a_write_that_has_passed_its_deadline() {
         let cx = &mut Context {
             shard: ShardId(0),
             placement: placement(&controller),
-            detours: Detours::default(),
             is_fenced: false,
             broker_epoch: BrokerEpoch(1),
             now: Now::default(),

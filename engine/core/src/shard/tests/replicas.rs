@@ -41,7 +41,7 @@ fn a_log_exists_while_its_broker_is_a_replica() {
     controller.replay(&[topic]).expect("a new topic");
     for (name, replicas, end) in steps {
         let delta = controller.replay(&[assigned(replicas)]).expect("its partition");
-        world.step(Event::Message(ShardId(0), Message::Publish(Arc::new(delta))));
+        world.step(Event::Message(ShardId(0), Message::Publish(Arc::new(delta), Arc::default())));
         let answer = end.map(drop).ok_or(AppendError::NotLeader);
         assert_eq!(world.produce(append(0, 10)), Some(answer), "{name}");
         assert_eq!(world.shard.high_watermark(partition(0)).map(|end| end.0), *end, "{name}");

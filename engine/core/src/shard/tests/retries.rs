@@ -14,8 +14,8 @@ impl Pair {
     fn new() -> Pair {
         let home = World::new(ShardSetup { id: ShardId(1), ..setup(2, 0) });
         let mut pair = Pair { owner: World::new(setup(2, 1)), home };
-        let detour = HandoverMessage::Detour([partition(0)].into());
-        pair.home.step(Event::Message(ShardId(0), Message::Handover(detour)));
+        let claim = HandoverMessage::Claim([partition(0)].into());
+        pair.home.step(Event::Message(ShardId(0), Message::Handover(claim)));
         pair
     }
 

@@ -3,6 +3,7 @@
 mod configs;
 mod features;
 mod placement;
+mod shards;
 mod topics;
 
 use std::collections::BTreeMap;

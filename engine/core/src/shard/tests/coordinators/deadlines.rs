@@ -10,7 +10,10 @@ fn a_coordinator_that_is_deposed_while_it_loads_leaves_no_deadline() {
             let record = cluster.state(of, leader, &[1, 2]);
             let delta = Delta::from_records(&cluster.image, &[record]).expect("a record that fits");
             cluster.image = delta.image.clone();
-            cluster.world.step(Event::Message(ShardId(0), Message::Publish(Arc::new(delta))));
+            cluster.world.step(Event::Message(
+                ShardId(0),
+                Message::Publish(Arc::new(delta), Arc::default()),
+            ));
             let shard = &cluster.world.shard;
             let deadline = shard.groups.next_deadline().or(shard.transactions.next_deadline());
             assert_eq!(deadline.is_some(), is_due, "{of:?} under leader {leader}");

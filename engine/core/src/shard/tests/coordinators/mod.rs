@@ -99,7 +99,8 @@ impl Cluster {
     fn publish(&mut self, records: &[Record]) {
         let delta = Delta::from_records(&self.image, records).expect("records that fit");
         self.image = delta.image.clone();
-        self.world.step(Event::Message(ShardId(0), Message::Publish(Arc::new(delta))));
+        self.world
+            .step(Event::Message(ShardId(0), Message::Publish(Arc::new(delta), Arc::default())));
         self.world.pass(0);
     }
 

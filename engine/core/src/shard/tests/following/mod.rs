@@ -109,7 +109,8 @@ impl Pair {
     fn publish(&mut self, records: &[Record]) {
         let delta = Delta::from_records(&self.image, records).expect("valid records");
         self.image = Image::clone(&delta.image);
-        self.world.step(Event::Message(ShardId(0), Message::Publish(Arc::new(delta))));
+        self.world
+            .step(Event::Message(ShardId(0), Message::Publish(Arc::new(delta), Arc::default())));
         self.world.pass(0);
     }
 

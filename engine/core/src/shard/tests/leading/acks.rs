@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::id::{ProducerEpoch, ProducerId};
-use crate::io::handover::{HandoverMessage, HandoverStep, Receipt};
+use crate::io::handover::{HandoverMessage, HandoverStep, Origin, Receipt};
 use crate::io::notice::ClusterNotice;
 use crate::io::notice::replica::ReplicaNotice;
 use crate::io::request::{Delete, DeletedRange, Deletion};
@@ -206,7 +206,8 @@ fn moved(mut old: Cluster) -> Cluster {
     let mut new = Cluster { world: World::new(plan), image: old.image };
     new.world.stored = old.world.stored;
     new.tell(Message::Registered(BrokerEpoch(1)));
-    let step = HandoverStep::Log(Box::new(log), LeaderEpoch(0), Receipt(1));
+    let origin = Origin { default_owner: ShardId(1), is_ordered: false };
+    let step = HandoverStep::Log(Box::new(log), LeaderEpoch(0), Receipt(1), origin);
     new.tell(Message::Handover(HandoverMessage::Step { partition: own(), version: 0, step }));
     new
 }

@@ -44,7 +44,9 @@ fn an_election_that_overtakes_an_adoption_takes_no_offset() {
             }));
         }
         let delta = Delta::from_records(&cluster.image, &records).expect("records that fit");
-        cluster.world.step(Event::Message(ShardId(0), Message::Publish(Arc::new(delta))));
+        cluster
+            .world
+            .step(Event::Message(ShardId(0), Message::Publish(Arc::new(delta), Arc::default())));
         for error in [AppendError::NotLeader, AppendError::Mirror(MirrorRefusal::ReadOnly)] {
             assert_eq!(cluster.world.produce(batch(Acks::Leader, 10)), Some(Err(error)));
             cluster.world.pass(0);

@@ -94,7 +94,7 @@ impl Cluster {
     fn publish(&mut self, records: &[Record]) {
         let delta = Delta::from_records(&self.image, records).expect("records that fit");
         self.image = Image::clone(&delta.image);
-        self.tell(Message::Publish(Arc::new(delta)));
+        self.tell(Message::Publish(Arc::new(delta), Arc::default()));
     }
 
     fn register(&mut self, id: i32, epoch: u64) {
