@@ -171,6 +171,8 @@ impl Placement {
         }
         let mut seats = next.topics.remove(place(topic.id)).map_or(Vec::new(), |it| it.1.to_vec());
         seats.resize(seats.len().max(topic.partitions as usize), None);
+        // Followers that chose first could force leaders onto the shards that lead most topics.
+        new.sort_by_key(|replica| !replica.is_leader);
         for replica in new {
             let seat = self.choose(replica, &counts, &next.totals);
             let at = usize::from(seat.shard.0);

@@ -129,15 +129,20 @@ proptest! {
     fn many_small_topics_are_even(
         (brokers, shards, directories) in sizes(),
         (first_id, factor, most) in (any::<u32>(), 1..4u16, 1..7u32),
-        counts in prop::collection::vec(0..60u32, 60),
+        lengths in prop::collection::vec(0..60u32, 60),
     ) {
         let mut site = Site::new(brokers, shards, directories);
-        for (number, count) in (u64::from(first_id)..).zip(counts) {
+        for (number, count) in (u64::from(first_id)..).zip(lengths) {
             site.grow(&format!("t{number}"), topic_id(number), 1 + count % most, factor);
         }
         for placement in [site.placement.clone(), site.placement.at_start()] {
-            let found = unevenness(&placement, |_| true);
-            prop_assert!(found <= if most == 1 { 1 } else { 3 }, "{}", found);
+            for at in (0..directories.into()).map(DirectoryIndex) {
+                let [leaders, replicas] = counts(&placement, placement.shards_of(at), |_| true);
+                prop_assert!(spread(&leaders) <= 1, "{:?}", leaders);
+                // A topic's own evenness comes first, so its followers have less choice.
+                let allowed = if most == 1 { 1 } else { 4 + replicas[0] / 8 };
+                prop_assert!(spread(&replicas) <= allowed, "{:?}", replicas);
+            }
         }
     }
 }
@@ -159,6 +164,21 @@ fn all_shards_lead_although_leaders_go_round_the_brokers() {
         let pinned = counts(&site.placement.at_start(), (0..6).map(ShardId), |_| true);
         assert_eq!(pinned[0].iter().sum::<usize>(), 2 * usize::from(shards));
         assert!(pinned.iter().all(|counts| spread(counts) <= 1), "{pinned:?}");
+    }
+}
+
+#[test]
+fn a_follower_does_not_push_its_topics_leader_to_one_shard() {
+    let mut site = Site::new(2, 2, 1);
+    for number in 0..40 {
+        let id = topic_id(number);
+        let mut records = vec![Record::Topic { name: format!("t{number}").into(), id }];
+        // Every other topic has only a follower here, and the others one before their leader.
+        let replicas = [[1, 0], [0, 1]].into_iter().take(2 - number as usize % 2);
+        records.extend((0..).zip(replicas).map(|(index, all)| site.record(id, index, ids(&all))));
+        site.publish(records);
+        let [leaders, _] = counts(&site.placement, site.placement.shards(), |_| true);
+        assert!(spread(&leaders) <= 1, "{leaders:?}");
     }
 }
 
