@@ -22,15 +22,11 @@ use crate::failure::Failure;
 use crate::held::{Group, Temporary};
 use crate::measurement::has_flag;
 use crate::results::{self, ABSENT, BYTES_IN_FLIGHT, RAW};
-use crate::rival::{ECHO, Protocol, Rival};
+use crate::rival::{ECHO, Rival};
 use crate::scenario::{Extent, Part, Scenario, factor};
 use crate::tls::Keys;
 use crate::warm::{PROMPT_DELETION, WarmBroker};
 
-/// Those whose protocol is another one are driven by this program, which lies beside this one.
-const STREAMS: &str = "corelog-bench-streams";
-/// How that program says that it cannot run a scenario.
-const REFUSED: i32 = 3;
 /// Between two measurements, for a disk that takes note of deleted files after they are gone.
 const REST: Duration = Duration::from_secs(3);
 /// The most that a closed loop writes with `--keep-warm`. Its topic is deleted before the next one.
@@ -264,21 +260,13 @@ impl Comparison<'_> {
             } else {
                 self.measure(rival, scenario, round)
             };
-            let failure = match measured {
+            let why = match measured {
                 Ok(None) => continue,
                 Ok(Some(why)) => why,
                 Err(failure @ Failure::Output(_)) => return Err(failure),
-                Err(failure) => Outcome::Failed(failure.to_string()),
+                Err(failure) => failure.to_string(),
             };
-            let why = match failure {
-                Outcome::Refused => {
-                    "it has nothing that this scenario could be run with".to_owned()
-                }
-                Outcome::Failed(why) => {
-                    self.failed += 1;
-                    why
-                }
-            };
+            self.failed += 1;
             self.absent(system, Some(&scenario.name), Some(round), why)?;
         }
         Ok(())
@@ -294,7 +282,7 @@ impl Comparison<'_> {
         rival: &Rival,
         scenario: &Scenario,
         round: u32,
-    ) -> Result<Option<Outcome>, Failure> {
+    ) -> Result<Option<String>, Failure> {
         let (dir, log) = self.directory(&scenario.name, rival, round)?;
         self.rest();
         let code = if scenario.starts_brokers() {
@@ -316,8 +304,7 @@ impl Comparison<'_> {
         };
         Ok(match code? {
             Some(0) => None,
-            Some(REFUSED) if rival.about.protocol != Protocol::Kafka => Some(Outcome::Refused),
-            code => Some(Outcome::failed(code, log)),
+            code => Some(why_failed(code, log)),
         })
     }
 
@@ -346,7 +333,7 @@ impl Comparison<'_> {
         scenario: &Scenario,
         round: u32,
         warm: &mut Warm<'_>,
-    ) -> Result<Option<Outcome>, Failure> {
+    ) -> Result<Option<String>, Failure> {
         let kept = match warm.brokers.remove(&rival.name) {
             Some(kept) => kept,
             None => self.warm_up(rival, self.directory(&scenario.name, rival, round)?, warm)?,
@@ -355,7 +342,7 @@ impl Comparison<'_> {
         let code =
             self.wait(&mut self.load(rival, scenario, &kept.broker, &kept.launch, round)?)?;
         if code != Some(0) {
-            return Ok(Some(Outcome::failed(code, kept.log)));
+            return Ok(Some(why_failed(code, kept.log)));
         }
         // The result is recorded, so a broker that cannot be cleared is only replaced.
         match kept.clear() {
@@ -407,11 +394,8 @@ impl Comparison<'_> {
         launch: &Launch,
         round: u32,
     ) -> Result<Command, Failure> {
-        let (mut command, address) = match rival.about.protocol {
-            Protocol::Kafka => (self.own(scenario, &launch.dir, self.args.scale)?, "--bootstrap"),
-            protocol => (streams(protocol, scenario)?, "--address"),
-        };
-        command.arg(address).arg(launch.address.to_string());
+        let mut command = self.own(scenario, &launch.dir, self.args.scale)?;
+        command.arg("--bootstrap").arg(launch.address.to_string());
         command.args(["--broker-pid", &broker.pid().0.to_string()]);
         self.label(&mut command, &rival.name, round);
         Ok(command)
@@ -454,19 +438,10 @@ impl Comparison<'_> {
     }
 }
 
-/// Why a measurement has no result.
-enum Outcome {
-    Refused,
-    Failed(String),
-}
-
-impl Outcome {
-    /// Keeps the broker's log.
-    fn failed(code: Option<i32>, log: Temporary) -> Outcome {
-        let how = code.map_or("by a signal".to_owned(), |code| format!("with {code}"));
-        let log = log.keep();
-        Outcome::Failed(format!("the load ended {how}; the broker's log is {}", log.display()))
-    }
+/// Says why a measurement has no result, and keeps the broker's log.
+fn why_failed(code: Option<i32>, log: Temporary) -> String {
+    let how = code.map_or("by a signal".to_owned(), |code| format!("with {code}"));
+    format!("the load ended {how}; the broker's log is {}", log.keep().display())
 }
 
 /// The order of a round: each begins with the next system, so that what the place in a round is
@@ -488,12 +463,6 @@ fn own_path() -> Result<PathBuf, Failure> {
         .map_err(|source| Failure::Start { command: "corelog-bench".to_owned(), source })
 }
 
-fn streams(protocol: Protocol, scenario: &Scenario) -> Result<Command, Failure> {
-    let mut command = Command::new(own_path()?.with_file_name(STREAMS));
-    command.args(["--protocol", protocol.name()]).arg("--scenario").arg(&scenario.path);
-    Ok(command)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -508,13 +477,13 @@ mod tests {
     #[test]
     fn flags_choose_the_rivals_and_the_scenarios_that_share_a_broker() {
         for (flags, settings, rivals, is_shared) in [
-            ("x", "", &["kafka", "nats", ECHO][..], false),
+            ("x", "", &["kafka", "mock", ECHO][..], false),
             ("--quick", "", &[], false),
             ("--keep-warm --system kafka,other", "", &["kafka"], true),
-            ("--keep-warm --also old,kafka,corelog", "'a=1'", &["kafka", "nats", "old"], false),
+            ("--keep-warm --also old,kafka,corelog", "'a=1'", &["kafka", "mock", "old"], false),
         ] {
             let text = format!(
-                "title = 'T'\nclaim = 'C'\nsystems = ['kafka', 'nats']\nsettings = [{settings}]\n\
+                "title = 'T'\nclaim = 'C'\nsystems = ['kafka', 'mock']\nsettings = [{settings}]\n\
                  load.command = 'produce'"
             );
             let scenario = Scenario::parse("x.toml".as_ref(), text).expect("a scenario");

@@ -170,7 +170,7 @@ mod tests {
 
     #[test]
     fn a_broken_line_is_told_by_its_number() {
-        let good = r#"{"test":"absent","system":"nats","why":"no network"}"#;
+        let good = r#"{"test":"absent","system":"mock","why":"no network"}"#;
         for (second, broken) in [
             (good, None),
             ("{", Some(2)),

@@ -1,4 +1,4 @@
-//! A system that can be compared: a folder that says how it is had, started and spoken to.
+//! A system that can be compared: a folder that says how it is installed and started.
 
 use std::fs;
 use std::io::{self, Read};
@@ -12,8 +12,8 @@ use crate::failure::Failure;
 use crate::held::Group;
 use crate::tls::Keys;
 
-/// Ports behind the one that a system listens at, which are free too: some need more than one.
-const FURTHER_PORTS: u16 = 3;
+/// Free ports behind the one that a system listens at. Kafka's controller needs one.
+const FURTHER_PORTS: u16 = 1;
 
 /// A system that is there.
 #[derive(Debug)]
@@ -33,7 +33,6 @@ pub(crate) const ECHO: &str = "echo";
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub(crate) struct About {
     pub(crate) title: String,
-    pub(crate) protocol: Protocol,
     /// Whether an acknowledged record is on the disk.
     pub(crate) durable: bool,
     /// Whether it is Apache Kafka, whose JVM `compare --keep-warm` warms only once.
@@ -53,25 +52,6 @@ impl About {
         let text = fs::read_to_string(&path)
             .map_err(|source| Failure::File { path: path.clone(), source })?;
         toml::from_str(&text).map_err(|error| Failure::Scenario { path, what: error.to_string() })
-    }
-}
-
-/// How clients speak to it.
-#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Protocol {
-    Kafka,
-    Nats,
-    Rabbitmq,
-}
-
-impl Protocol {
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Protocol::Kafka => "kafka",
-            Protocol::Nats => "nats",
-            Protocol::Rabbitmq => "rabbitmq",
-        }
     }
 }
 
@@ -105,7 +85,6 @@ impl Rival {
         let words = [program.as_str(), "echo", "--listen", "{address}"].map(str::to_owned).to_vec();
         let about = About {
             title: "A broker that keeps nothing".to_owned(),
-            protocol: Protocol::Kafka,
             durable: false,
             keep_warm: false,
             note: "It answers at once: what client, sockets and codec cost.".to_owned(),
@@ -135,10 +114,8 @@ impl Rival {
         let tls = keys.map(Keys::broker_settings).unwrap_or_default();
         let launch = self.launch(dir, &[settings, &tls].concat())?;
         let mut broker = launch.start()?;
-        broker.wait_for(&match self.about.protocol {
-            Protocol::Kafka if keys.is_none() => Sign::Answer(&launch.address),
-            _ => Sign::Listening(&launch.address),
-        })?;
+        let sign = if keys.is_none() { Sign::Answer } else { Sign::Listening };
+        broker.wait_for(&sign(&launch.address))?;
         Ok((broker, launch))
     }
 }
@@ -170,11 +147,8 @@ mod tests {
         let rivals = Temporary::new(std::env::temp_dir().join(name));
         let folder = rivals.path().join("x");
         fs::create_dir_all(&folder).expect("a folder");
-        fs::write(
-            folder.join("rival.toml"),
-            "title = \"X\"\nprotocol = \"nats\"\ndurable = true\nnote = \"\"",
-        )
-        .expect("a file");
+        fs::write(folder.join("rival.toml"), "title = \"X\"\ndurable = true\nnote = \"\"")
+            .expect("a file");
         fs::write(folder.join("fetch"), format!("#!/bin/sh\n{fetch}\n")).expect("a file");
         let executable = fs::Permissions::from_mode(0o755);
         fs::set_permissions(folder.join("fetch"), executable).expect("a file");
@@ -184,24 +158,15 @@ mod tests {
     #[test]
     fn who_cannot_be_had_is_told_why() {
         for (fetch, name, expected) in [
-            ("echo much; echo more >&2", "x", Ok(Protocol::Nats)),
+            ("echo much; echo more >&2", "x", Ok("X".to_owned())),
             ("echo first >&2; echo not here >&2; exit 1", "x", Err("not here")),
             ("exit 7", "x", Err("exit status: 7")),
             ("", "y", Err("there is no such folder among the rivals")),
         ] {
             let rivals = rivals(fetch);
             let rival = Rival::fetch(rivals.path(), name).expect("a readable folder");
-            let told = rival.map(|rival| rival.about.protocol);
+            let told = rival.map(|rival| rival.about.title);
             assert_eq!(told, expected.map_err(str::to_owned), "{fetch}");
         }
-    }
-
-    #[test]
-    fn folders_say_how_to_speak_to_them() {
-        let about: About =
-            toml::from_str("title = \"\"\nprotocol = \"kafka\"\ndurable = true\nnote = \"\"")
-                .expect("a rival");
-        assert_eq!(about.protocol.name(), "kafka");
-        assert!(toml::from_str::<About>("protocol = \"smtp\"").is_err());
     }
 }

@@ -15,10 +15,8 @@ import vendor
 
 # Files of this release are exempt.
 BASE = "fc2dec7"
-# This package needs two hundred crates of its own, so it is linted only on request.
-STREAMS = "bench/streams/"
 # RustSec's database changes without a commit here, and must be downloaded.
-ON_REQUEST = ("streams", "advisories")
+ON_REQUEST = ("advisories",)
 # From conda-forge, since compiling these takes minutes.
 VERSIONS = {"actionlint": "1.7.12", "cargo-deny": "0.19.0"}
 
@@ -98,18 +96,9 @@ def clippy(files: list[str]) -> str:
     # scripts/test compiles with clippy, and passes on what Cargo printed.
     if messages := os.environ.get("CLIPPY_MESSAGES"):
         return findings_in(Path(messages).read_text(), files)
-    return clippy_of(["--workspace"], files)
-
-
-def streams(files: list[str]) -> str:
-    own = [path.removeprefix(STREAMS) for path in files]
-    return clippy_of([f"--manifest-path={STREAMS}Cargo.toml", "--target-dir=target"], own)
-
-
-def clippy_of(packages: list[str], files: list[str]) -> str:
     # Lints are capped so that a denied lint in an exempt file does not stop the run.
     flags = ["--quiet", "--all-targets", "--message-format=json", "--", "--cap-lints=warn"]
-    done = run("cargo", "clippy", *packages, *flags)
+    done = run("cargo", "clippy", "--workspace", *flags)
     return findings_in(done.stdout, files) + (done.stderr if done.returncode != 0 else "")
 
 
@@ -189,7 +178,6 @@ def actionlint(files: list[str]) -> str:
 LINTERS: dict[str, tuple[str, Callable[[list[str]], str]]] = {
     "rustfmt": (".rs", rustfmt),
     "clippy": (".rs", clippy),
-    "streams": (".rs", streams),
     "ruff": (".py", ruff),
     "mypy": (".py", mypy),
     "vet": (".go", vet),
@@ -206,8 +194,6 @@ LINTERS: dict[str, tuple[str, Callable[[list[str]], str]]] = {
 
 def files_of(name: str, languages: dict[str, str]) -> list[str]:
     files = [path for path, found in languages.items() if found == LINTERS[name][0]]
-    if name in ("clippy", "streams"):
-        return [path for path in files if path.startswith(STREAMS) == (name == "streams")]
     if name == "javac":
         # Other Java tests have class paths of their own.
         return [path for path in files if "flink" in Path(path).parts]

@@ -223,11 +223,9 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
             "corelog-security",
             "corelog-wire",
         ],
-        &["corelog-drive", "glommio", "tokio", "async-nats", "rabbitmq-stream-client"],
+        &["corelog-drive", "glommio", "tokio"],
     ),
     ("bench/measure", &[], &["clap", "glommio", "tokio"]),
-    // Tokio is here for the clients of other brokers.
-    ("bench/streams", &["corelog-measure"], &["glommio"]),
     (
         "tests",
         &[
@@ -264,8 +262,7 @@ fn every_crate_is_in_the_graph() {
     let manifest = read(&root().join("Cargo.toml"));
     let members = manifest.lines().skip_while(|line| !line.starts_with("members"));
     let members = members.skip(1).take_while(|line| !line.starts_with(']'));
-    let mut members: BTreeSet<&str> = members.map(|l| l.trim_matches([' ', '"', ','])).collect();
-    members.insert("bench/streams");
+    let members: BTreeSet<&str> = members.map(|l| l.trim_matches([' ', '"', ','])).collect();
     let known: BTreeSet<&str> = GRAPH.iter().map(|(folder, ..)| *folder).collect();
     assert_eq!(members, known);
 }

@@ -127,7 +127,6 @@ const WITHOUT_CIRCLES: &[&str] = &[
     "server/cli/src/",
     "bench/src/",
     "bench/measure/src/",
-    "bench/streams/src/",
 ];
 
 #[test]

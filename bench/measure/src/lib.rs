@@ -1,5 +1,4 @@
-//! How loads are measured, whatever protocol they speak: what `corelog-bench` and
-//! `corelog-bench-streams` have in common.
+//! How loads are measured and reported.
 //!
 //! A load sends records of [`random`] digits, in an open loop by a [`schedule`]; a [`mark`] in a
 //! record says when it was due. Its [`latencies`] and what a [`process`] used for it are told in a

@@ -113,11 +113,6 @@ impl Report {
         self.test
     }
 
-    /// Adds to the settings what is known only after the run began.
-    pub fn setting(&mut self, name: &str, value: &str) {
-        self.settings[name] = value.into();
-    }
-
     /// A number, or, where it is none because it would be a share of nothing, an error.
     pub fn reading(&mut self, name: impl Into<Cow<'static, str>>, value: f64, unit: &'static str) {
         match value.is_finite() {
@@ -218,12 +213,12 @@ impl Report {
     }
 
     /// Context switches of a side per second.
-    pub fn switches(&mut self, (side, used): Side, elapsed: Duration) {
+    fn switches(&mut self, (side, used): Side, elapsed: Duration) {
         self.rate(format!("{side} context switches"), used.switches, elapsed);
     }
 
     /// The most memory that a side ever had.
-    pub fn peak_memory(&mut self, (side, used): Side) {
+    fn peak_memory(&mut self, (side, used): Side) {
         // The account was read before; whoever has ended since then has no memory.
         if let Ok(bytes) = used.process.peak() {
             let name = format!("{side} peak memory");
@@ -313,14 +308,13 @@ mod tests {
         report.latencies("ack", &latencies);
         report.errors(&Errors::from([("NOT_LEADER_OR_FOLLOWER".into(), 1)]));
         report.errors(&Errors::from([("NOT_LEADER_OR_FOLLOWER".into(), 2)]));
-        report.setting("later", "known");
         report
     }
 
     #[test]
     fn programs_read_it_as_json() {
         let value = serde_json::to_value(report()).expect("JSON");
-        assert_eq!(value["settings"], serde_json::json!({"acks": 1, "later": "known"}));
+        assert_eq!(value["settings"], serde_json::json!({"acks": 1}));
         let readings: Vec<_> = (0..9).map(|i| value["readings"][i]["value"].as_f64()).collect();
         assert_eq!(readings, [250.0, 3.0, 0.0, 1.5, 2.0, 1.0, 0.0, 500.0, 250.0].map(Some));
         assert_eq!((&value["scenario"], &value["round"]), (&"s".into(), &2.into()));
@@ -339,7 +333,7 @@ mod tests {
         report.readings.truncate(1);
         let expected = concat!(
             r#"{"test":"produce","scenario":"s","system":"x","round":2,"started_ms":7,"#,
-            r#""settings":{"acks":1,"later":"known"},"kernel":"6","cores":2,"#,
+            r#""settings":{"acks":1},"kernel":"6","cores":2,"#,
             r#""readings":[{"name":"throughput","value":250.0,"unit":"MB/s"}],"#,
             r#""latencies":[["ack",{"count":1,"mean_us":10.004,"p50_us":10.007,"p90_us":10.007,"#,
             r#""p99_us":10.007,"p999_us":10.007,"max_us":10.007,"#,

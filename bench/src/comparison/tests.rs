@@ -7,14 +7,14 @@ use crate::scenario::Scenario;
 const SCENARIO: &str = r#"
 title = "T"
 claim = "C"
-systems = ["kafka", "nats"]
+systems = ["kafka", "mock"]
 [[goal]]
 metric = "throughput"
 against = "kafka"
 at_least = 1.5
 [[goal]]
 metric = "answer p99"
-against = "nats"
+against = "mock"
 at_most = 0.5
 [load]
 command = "produce"
@@ -193,7 +193,7 @@ fn what_cannot_be_compared_is_refused() {
 #[test]
 fn the_absent_and_the_disk_are_told_where_they_belong() {
     let lines = [
-        r#"{"test":"absent","system":"nats","why":"no network"}"#,
+        r#"{"test":"absent","system":"mock","why":"no network"}"#,
         r#"{"test":"absent","system":"stranger","why":"nobody asked"}"#,
         r#"{"test":"absent","system":"kafka","scenario":"s","round":1,"why":"crash"}"#,
         r#"{"test":"absent","system":"kafka","scenario":"s","round":3,"why":"crash"}"#,
@@ -205,7 +205,7 @@ fn the_absent_and_the_disk_are_told_where_they_belong() {
     let contest = &compared.contests[0];
     let absence = |system: &str, why: &str| Absence { system: system.into(), why: why.into() };
     let absences =
-        [(absence("kafka", "crash"), vec![1, 3]), (absence("nats", "no network"), Vec::new())];
+        [(absence("kafka", "crash"), vec![1, 3]), (absence("mock", "no network"), Vec::new())];
     assert_eq!(contest.absences, BTreeMap::from(absences));
     assert_eq!((compared.disk.runs.len(), contest.disk.runs.len()), (1, 1));
     assert_eq!(contest.systems.len(), 0, "a run by hand is of no scenario");
@@ -213,7 +213,7 @@ fn the_absent_and_the_disk_are_told_where_they_belong() {
 
 #[test]
 fn corelog_comes_first_and_the_others_as_the_scenario_says() {
-    let systems = ["stranger", "nats", "kafka", "corelog"];
+    let systems = ["stranger", "mock", "kafka", "corelog"];
     let compared = compare(&systems.map(|system| line(system, 1, 1.0))).expect("comparable");
-    assert_eq!(compared.systems(), ["corelog", "kafka", "nats", "stranger"]);
+    assert_eq!(compared.systems(), ["corelog", "kafka", "mock", "stranger"]);
 }

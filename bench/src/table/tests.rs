@@ -6,7 +6,7 @@ use crate::claims::Claim;
 const SCENARIO: &str = r#"
 title = "One partition"
 claim = "Corelog takes more."
-systems = ["kafka", "nats"]
+systems = ["kafka", "mock"]
 [[goal]]
 metric = "throughput"
 against = "kafka"
@@ -18,7 +18,7 @@ against = "kafka"
 at_most = 0.5
 [[goal]]
 metric = "throughput"
-against = "nats"
+against = "mock"
 at_least = 2
 [load]
 command = "produce"
@@ -50,7 +50,7 @@ pub(crate) fn comparison() -> Comparison {
         run("corelog", 1, 400.0, 1200.0),
         run("corelog", 2, 420.0, 1400.0),
         run("kafka", 2, 300.0, 2000.0),
-        r#"{"test":"absent","system":"nats","why":"<no> network"}"#.to_owned(),
+        r#"{"test":"absent","system":"mock","why":"<no> network"}"#.to_owned(),
         r#"{"test":"raw","round":1,
             "readings":[{"name":"sequential write","value":900,"unit":"MB/s"}]}"#
             .replace('\n', " "),
@@ -73,7 +73,7 @@ fn people_read_it_as_text() {
          0.889 ×       met",
         "answer p99: at most 0.5 × kafka                                0.650 (0.600..0.700)  \
          -             NOT MET",
-        "throughput: at least 2 × nats                                  -                     \
+        "throughput: at least 2 × mock                                  -                     \
          -             not measured",
         "                         corelog            kafka",
         "rounds                   2                  2",
@@ -82,7 +82,7 @@ fn people_read_it_as_text() {
         "answer p99, ms           1.30 (1.20..1.40)  2.00",
         "broker peak memory, MiB  64.0               64.0",
         "throughput          1.70 (1.40..2.00)",
-        "nats is absent: <no> network.",
+        "mock is absent: <no> network.",
     ] {
         assert!(text.lines().any(|told| told == line), "`{line}` in\n{text}");
     }
@@ -97,7 +97,7 @@ fn markdown_has_the_same_numbers() {
         "| answer p99: at most 0.5 × kafka | 0.650 (0.600..0.700) | - | NOT MET |",
         "|  | corelog / kafka |",
         "| sequential write, MB/s | 900 |",
-        "nats is absent: \\<no> network.",
+        "mock is absent: \\<no> network.",
     ] {
         assert!(text.lines().any(|told| told == line), "`{line}` in\n{text}");
     }
