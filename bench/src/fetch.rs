@@ -41,7 +41,10 @@ const MAX_WAIT_MS: i32 = 500;
 pub(crate) struct FetchArgs {
     #[command(flatten)]
     topic: TopicArgs,
-    /// Connections, which divide the partitions among them
+    /// Consumers, each of which reads all partitions
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
+    readers: u32,
+    /// Connections of each reader, which divide the partitions among them
     #[arg(long, default_value_t = 1)]
     connections: usize,
     /// The most bytes of a response
@@ -90,6 +93,7 @@ pub(crate) fn measure(args: &FetchArgs) -> Result<Report, Failure> {
     args.memory.settle()?;
     let plan = FetchPlan {
         topic: &topic,
+        readers: args.readers,
         connections: args.connections,
         sizes: Sizes::new(args.max_bytes, args.partition_max_bytes),
         extent: args.seconds.map_or(ReadExtent::Once, ReadExtent::Time),
@@ -102,6 +106,7 @@ pub(crate) fn measure(args: &FetchArgs) -> Result<Report, Failure> {
     report.throughput(tally.bytes, elapsed, usage);
     report.rate("records", tally.records, elapsed);
     report.rate("requests", tally.answers.count(), elapsed);
+    report.reading("measured for", elapsed.as_secs_f64(), "s");
     report.footprint(usage, elapsed);
     report.latencies("answer", &tally.answers);
     report.timeline(timeline);
@@ -147,6 +152,8 @@ pub(crate) enum Check {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FetchPlan<'a> {
     pub(crate) topic: &'a Topic,
+    pub(crate) readers: u32,
+    /// Of each reader.
     pub(crate) connections: usize,
     pub(crate) sizes: Sizes,
     pub(crate) extent: ReadExtent,
@@ -195,7 +202,8 @@ impl FetchPlan<'_> {
         let shares = self.topic.shares(self.connections)?;
         // More connections than partitions have nothing to read.
         let busy = shares.iter().take(self.topic.partitions().max(self.topic.leaders()));
-        let readers = busy.map(|share| Reader::open(self, share)).collect::<Result<Vec<_>, _>>()?;
+        let all = (0..self.readers).flat_map(|_| busy.clone());
+        let readers = all.map(|share| Reader::open(self, share)).collect::<Result<Vec<_>, _>>()?;
         let recorders: Vec<Recorder> = readers.iter().map(|r| r.recorder.clone()).collect();
         let (running, over) = mpsc::channel();
         let mut before = None;

@@ -169,7 +169,7 @@ fn fetch(
 
 /// A fetch session (KIP-227), and the consumer's positions in it.
 #[derive(Debug, Default)]
-struct Session {
+pub(crate) struct Session {
     /// 0 until the broker has granted a session.
     id: i32,
     epoch: i32,
@@ -209,17 +209,17 @@ struct Position {
 }
 
 impl Session {
-    fn new(partitions: &[i32], ends: &[i64]) -> Session {
+    pub(crate) fn new(partitions: &[i32], ends: &[i64]) -> Session {
         let at = |&next: &i64| Position { next, sent: next, high_watermark: next };
         let positions = partitions.iter().copied().zip(ends.iter().map(at)).collect();
         Session { positions, ..Session::default() }
     }
 
-    fn has_reached(&self, partitions: &[i32], ends: &[i64]) -> bool {
+    pub(crate) fn has_reached(&self, partitions: &[i32], ends: &[i64]) -> bool {
         partitions.iter().zip(ends).all(|(partition, end)| self.positions[partition].next >= *end)
     }
 
-    fn request(&mut self, topic: &Topic) -> FetchRequest {
+    pub(crate) fn request(&mut self, topic: &Topic) -> FetchRequest {
         let mut partitions = Vec::new();
         for (&partition, position) in &mut self.positions {
             if self.id == 0 || position.sent != position.next {
@@ -246,7 +246,7 @@ impl Session {
     }
 
     /// Returns the partitions in which retention has overtaken the consumer.
-    fn advance(&mut self, response: FetchResponse) -> Result<Vec<i32>, Failure> {
+    pub(crate) fn advance(&mut self, response: FetchResponse) -> Result<Vec<i32>, Failure> {
         let mut overtaken = Vec::new();
         self.fetches += 1;
         self.id = match response.error_code {

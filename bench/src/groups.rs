@@ -19,7 +19,7 @@ use corelog_measure::process::Usage;
 use corelog_measure::units;
 use serde::Serialize;
 
-use crate::client::{ClientError, connect, persist};
+use crate::client::{ClientError, GROUP_KEY, connect, coordinator, persist};
 use crate::failure::Failure;
 use crate::report::ResultArgs;
 use crate::threads::{each, measure_each};
@@ -43,10 +43,27 @@ pub(crate) struct GroupsArgs {
     /// How often it does
     #[arg(long, default_value_t = 20)]
     rebalances: usize,
+    #[command(flatten)]
+    #[serde(flatten)]
+    timing: Timing,
+}
+
+/// Flags of `commits`.
+#[derive(Args, Clone, Debug, Serialize)]
+pub(crate) struct CommitsArgs {
+    #[command(flatten)]
+    topic: TopicArgs,
+    #[command(flatten)]
+    #[serde(flatten)]
+    timing: Timing,
+}
+
+#[derive(Args, Clone, Debug, Serialize)]
+struct Timing {
     /// Load that is not measured, before that which is
     #[arg(long, default_value = "1s", value_parser = units::time)]
     warm_up: Duration,
-    /// How long to measure commits, and heartbeats
+    /// How long to measure each kind of request
     #[arg(long, default_value = "10s", value_parser = units::time)]
     seconds: Duration,
     #[command(flatten)]
@@ -73,11 +90,11 @@ struct Done {
 /// A connection fails, or a member is refused.
 pub(crate) fn run(args: &GroupsArgs) -> Result<(), Failure> {
     let topic = Topic::prepare(&args.topic)?;
-    let mut report = args.result.report("groups", args);
+    let mut report = args.timing.result.report("groups", args);
     let mut members = open(args, "bench-load", args.members, args.groups.max(1))?;
     settle(&mut members)?;
-    let commits = work(args, &topic, &mut members, Work::Commit)?;
-    let beats = work(args, &topic, &mut members, Work::Heartbeat)?;
+    let commits = work(&args.timing, &topic, &mut members, Work::Commit)?;
+    let beats = work(&args.timing, &topic, &mut members, Work::Heartbeat)?;
     drop(members);
 
     let mut members = open(args, "bench-rebalance", args.rebalancing, 1)?;
@@ -91,7 +108,27 @@ pub(crate) fn run(args: &GroupsArgs) -> Result<(), Failure> {
     report.latencies("commit", &commits.latencies);
     report.latencies("heartbeat", &beats.latencies);
     report.latencies("rebalance", &rebalances);
-    args.result.publish(&report)
+    args.timing.result.publish(&report)
+}
+
+/// `commits`: a consumer that has assigned itself its partitions waits for each commit.
+///
+/// # Errors
+/// A connection fails, or a commit is refused.
+pub(crate) fn commit_alone(args: &CommitsArgs) -> Result<(), Failure> {
+    const GROUP: &str = "bench-commits";
+    let topic = Topic::prepare(&args.topic)?;
+    let mut report = args.timing.result.report("commits", args);
+    let address = coordinator(&mut connect(&args.topic.bootstrap)?, GROUP_KEY, GROUP)?;
+    let mut member = Member::new(connect(&address)?, GROUP.to_owned(), args.topic.topic.clone());
+    // The coordinator may still be loading.
+    persist(|| member.commit(&topic, &[(0, 0)]))?;
+    let commits = work(&args.timing, &topic, &mut [member], Work::Commit)?;
+    report.rate("commits", commits.latencies.count(), commits.elapsed);
+    report.request_cost(commits.usage, commits.latencies.count());
+    report.footprint(commits.usage, commits.elapsed);
+    report.latencies("commit", &commits.latencies);
+    args.timing.result.publish(&report)
 }
 
 fn open(
@@ -159,12 +196,7 @@ struct Span {
     end: Instant,
 }
 
-fn work(
-    args: &GroupsArgs,
-    topic: &Topic,
-    members: &mut [Member],
-    work: Work,
-) -> Result<Done, Failure> {
+fn work(args: &Timing, topic: &Topic, members: &mut [Member], work: Work) -> Result<Done, Failure> {
     let from = Instant::now() + args.warm_up;
     let until = from + args.seconds;
     let partitions = topic.partitions() as i32;

@@ -2,7 +2,7 @@
 //!
 //! From the top: `compare` starts a `rival` for a `scenario` that it has `run`. That,
 //! or whoever writes it on a command line, names a `measurement` (`closed`, `open`,
-//! `fetch`, `tail`, `mixed`, `cleaning`, `ramp`, `groups`, `queue`, `transactions`,
+//! `fetch`, `tail`, `fanout`, `mixed`, `cleaning`, `ramp`, `groups`, `queue`, `transactions`,
 //! `churn`, `raw`, `bound`, `start`, `kafka_tools`)
 //! that reads its flags, lets `produce` divide a topic among connections, each of which is a
 //! `load` that follows its `pace` with requests prepared by `request`, and puts what was
@@ -24,6 +24,7 @@ mod bound;
 mod churn;
 mod cleaning;
 mod closed;
+mod fanout;
 mod fetch;
 mod groups;
 mod kafka_tools;

@@ -8,6 +8,7 @@ use crate::churn;
 use crate::cleaning;
 use crate::closed;
 use crate::failure::Failure;
+use crate::fanout;
 use crate::fetch;
 use crate::groups;
 use crate::kafka_tools;
@@ -33,6 +34,8 @@ pub(crate) enum Measurement {
     Fetch(fetch::FetchArgs),
     /// Produce at a given rate, and see when a consumer at the end of the log has it
     Tail(tail::TailArgs),
+    /// Produce single records, and see when the last of many waiting consumers has each
+    Fanout(fanout::FanoutArgs),
     /// Produce at a given rate while some consumers follow and others catch up
     Mixed(mixed::MixedArgs),
     /// Produce at a given rate, alone and while another topic is compacted or deleted
@@ -45,6 +48,8 @@ pub(crate) enum Measurement {
     Ramp(ramp::RampArgs),
     /// Members of consumer groups that commit, are heard of, and rebalance
     Groups(groups::GroupsArgs),
+    /// One consumer that commits offsets one by one
+    Commits(groups::CommitsArgs),
     /// Members of a group of the consumer protocol that come and go
     Settling(groups::settling::SettlingArgs),
     /// Workers of a share group that accept a backlog
@@ -87,12 +92,14 @@ impl Measurement {
             Measurement::Open(args) => open::run(args),
             Measurement::Fetch(args) => fetch::run(args),
             Measurement::Tail(args) => tail::run(args),
+            Measurement::Fanout(args) => fanout::run(args),
             Measurement::Mixed(args) => mixed::run(args),
             Measurement::Cleaning(args) => cleaning::run(args),
             Measurement::Overwrite(args) => overwrite::run(args),
             Measurement::Churn(args) => churn::run(args),
             Measurement::Ramp(args) => ramp::run(args),
             Measurement::Groups(args) => groups::run(args),
+            Measurement::Commits(args) => groups::commit_alone(args),
             Measurement::Settling(args) => groups::settling::run(args),
             Measurement::Queue(args) => queue::run(args),
             Measurement::Transactions(args) => transactions::run(args),

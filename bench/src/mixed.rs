@@ -144,6 +144,7 @@ impl MixedArgs {
         }
         let reading = FetchPlan {
             topic,
+            readers: 1,
             connections: self.readers,
             sizes: Sizes::CONSUMER,
             extent: ReadExtent::Time(self.seconds),

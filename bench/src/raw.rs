@@ -46,6 +46,7 @@ pub(crate) fn run(args: &RawArgs) -> Result<(), Failure> {
         .map_err(failed)?;
     report.latencies("4 KiB durable write", &durable);
     report.reading("durable write p50", durable.at(0.5).as_nanos() as f64 / 1e3, "us");
+    report.reading("durable writes", 1e6 / durable.summary().mean_us, "/s");
     let bandwidth = Scratch::zeroed(&args.dir, args.sequential_bytes)
         .and_then(|scratch| scratch.bandwidth(Duration::MAX))
         .map_err(failed)?;
