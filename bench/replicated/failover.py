@@ -5,16 +5,19 @@ import itertools
 import random
 import signal
 import socket
+import subprocess
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 
-from tests.cluster import replicas
+from tests.cluster import CACHE, replicas
 from tests.cluster.admin import Admin, NotYet, ask, connect, partitions, require, until
 from tests.cluster.faults import blocked_port, link
 from tests.cluster.launch import Cluster
-from tests.cluster.nodes import Node
+from tests.cluster.nodes import JARS, NEWEST_KAFKA, Node
+from tests.cluster.processes import spawn
 from tests.cluster.records import produce
 
 TOPIC = "failover"
@@ -61,7 +64,19 @@ def write(leader: Node, index: int, over: socket.socket | None = None) -> None:
     require(code == 0, f"{leader} responds with error {code}")
 
 
-class Producer(threading.Thread):
+class Waits:
+    """Of the records of one partition."""
+
+    longest_s = 0.0
+    # When the latest acknowledged record was first sent.
+    acknowledged = 0.0
+
+    def note(self, sent: float, acknowledged: float) -> None:
+        self.longest_s = max(self.longest_s, acknowledged - sent)
+        self.acknowledged = sent
+
+
+class Producer(threading.Thread, Waits):
     """Writes one record after the other to a partition, and notes the longest wait.
 
     It has no timer but its own: librdkafka's would add up to a second to some failovers.
@@ -74,9 +89,6 @@ class Producer(threading.Thread):
         self.leader: Node | None = None
         self.connection: socket.socket | None = None
         self.over = threading.Event()
-        self.longest_s = 0.0
-        # When the latest acknowledged record was first sent.
-        self.acknowledged = 0.0
 
     def run(self) -> None:
         while not self.over.wait(SEND_PAUSE_S):
@@ -84,8 +96,7 @@ class Producer(threading.Thread):
             while not self.attempt():
                 if self.over.wait(RETRY_S):
                     return
-            self.longest_s = max(self.longest_s, time.monotonic() - sent)
-            self.acknowledged = sent
+            self.note(sent, time.monotonic())
         self.disconnect()
 
     def attempt(self) -> bool:
@@ -109,7 +120,36 @@ class Producer(threading.Thread):
         self.connection = None
 
 
-def await_acknowledgements(producers: list[Producer]) -> None:
+@contextlib.contextmanager
+def java_producer(cluster: Cluster) -> Iterator[list[Waits]]:
+    """Runs Kafka's own producer with its defaults. Its clock is that of `time.monotonic`."""
+    waits = [Waits() for _ in REPLICAS]
+    command = ["java", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp",
+               f"{CACHE}/{JARS[NEWEST_KAFKA]}/*",
+               str(Path(__file__).with_name("DefaultProducer.java")),
+               cluster.bootstrap, TOPIC, str(len(REPLICAS)), f"{SEND_PAUSE_S * 1000:.0f}"]
+    with (open(cluster.directory / "producer.log", "w") as log,
+          spawn(command, stdout=subprocess.PIPE, stderr=log, text=True) as java):
+        def read() -> None:
+            for line in java.stdout or []:
+                index, sent_ns, acknowledged_ns = map(int, line.split())
+                waits[index].note(sent_ns / 1e9, acknowledged_ns / 1e9)
+
+        reader = threading.Thread(target=read)
+        reader.start()
+        try:
+            await_acknowledgements(waits)
+            yield waits
+        finally:
+            java.kill()
+            reader.join()
+
+
+def longest_ms(producers: Sequence[Waits]) -> float:
+    return max((one.longest_s for one in producers), default=0) * 1000
+
+
+def await_acknowledgements(producers: Sequence[Waits]) -> None:
     """Until each has written a record that is sent from now on."""
     now = time.monotonic()
     until(lambda: require(all(one.acknowledged > now for one in producers), "a producer is stuck"))
@@ -121,6 +161,9 @@ class Failover:
     def __init__(self, cluster: Cluster) -> None:
         self.cluster, self.admin = cluster, Admin(cluster)
         self.admin.create(TOPIC, REPLICAS, min_insync_replicas=2)
+        # A `java_producer` that runs through all samples, and its longest wait in the last one.
+        self.java: list[Waits] = []
+        self.java_wait_ms = 0.0
 
     def settle(self) -> None:
         self.admin.await_voters()
@@ -129,21 +172,23 @@ class Failover:
     def longest_wait_ms(self, disturb: Callable[[], object]) -> float:
         self.settle()
         producers = [Producer(self.cluster, index) for index in range(len(REPLICAS))]
+        everyone = [*producers, *self.java]
         try:
             for producer in producers:
                 producer.start()
-            await_acknowledgements(producers)
+            await_acknowledgements(everyone)
             time.sleep(random.uniform(*BEFORE_S))
-            for producer in producers:
-                producer.longest_s = 0
+            for one in everyone:
+                one.longest_s = 0
             disturb()
-            await_acknowledgements(producers)
+            await_acknowledgements(everyone)
             time.sleep(AFTER_S)
-            await_acknowledgements(producers)
+            await_acknowledgements(everyone)
         finally:
             for producer in producers:
                 producer.over.set()
-        return max(producer.longest_s for producer in producers) * 1000
+        self.java_wait_ms = longest_ms(self.java)
+        return longest_ms(producers)
 
     def measure(self, name: str) -> float:
         if name == ROLLING:

@@ -70,14 +70,9 @@ def write(node: Standing, topic: str) -> Values:
 def read(node: Standing, topic: str, consumers: int) -> Values:
     """Each consumer reads the whole topic once, and the slowest one's time counts."""
     meter = node.meter()
-    with ThreadPoolExecutor(consumers) as pool:
-        reports = list(pool.map(lambda _: node.run(topic, "fetch"), range(consumers)))
-    served_mb = longest = 0.0
-    for report in reports:
-        found = readings_of(report)
-        seconds = dict(report["latencies"])["answer"]["count"] / found["requests"]
-        served_mb, longest = served_mb + found["throughput"] * seconds, max(longest, seconds)
-    return {MB_S: served_mb / longest, SECONDS: longest,
+    found = readings_of(node.run(topic, f"fetch --readers {consumers}"))
+    served_mb = found["throughput"] * found["measured for"]
+    return {MB_S: found["throughput"], SECONDS: found["measured for"],
             READ_PER_BYTE: meter.read().read_bytes / 1e6 / served_mb} | costs(meter)
 
 
@@ -200,8 +195,6 @@ class FirstHour:
             with node.topic(f"new{self.runner.round}", PARTITIONS) as topic:
                 self.written[system] = write(node, topic)
                 self.measure("write", system, lambda: self.written[system])
-                self.measure("one-reader", system, read, node, topic, 1)
-                self.measure("four-readers", system, read, node, topic, 4)
                 os.sync()
                 if node.cluster.is_kafka:
                     self.cold(node, topic)

@@ -3,17 +3,24 @@
 from dataclasses import dataclass, replace
 
 from .failover import FAILURES
-from .matrix import CORELOG, DURABLE, GROWING, JOURNALS, KAFKA, ROWS, SPARES, STEADY, STORED
+from .matrix import CORELOG, DURABLE, JOURNALS, KAFKA, RAW_DISK, ROWS, SPARES, STEADY, STORED
 from .parts import (
     BROKER_CPU,
+    COMMITS,
     FAILOVER,
     FIRST_HOUR,
+    FOUR_READERS,
+    HEADLINE,
+    JAVA_WAIT,
     MAX_P99_MS,
     MB_S,
     MEAN,
     MIRROR,
+    ONE_READER,
     OTHER,
+    P50,
     P99,
+    P999,
     PARTITIONS,
     PEAK,
     PIPELINE,
@@ -31,7 +38,8 @@ from .rounds import Cell, Rounds
 from .scenarios import CPU_PER_GB, CPU_PER_REQUEST, LONGEST_WAIT
 
 ROUNDS = 3
-COLUMNS = [STEADY, GROWING, DURABLE]
+COLUMNS = [STEADY, DURABLE]
+REQUESTS = "requests/s"
 
 
 @dataclass(frozen=True)
@@ -77,9 +85,15 @@ def cost(part: str, load: str, title: str, metric: str) -> Line:
     return replace(rate(part, load, title, metric), is_rate=False)
 
 
+def tail(part: str, load: str, title: str, kind: str = "") -> list[Line]:
+    """`kind` begins the names of the latency's metrics."""
+    return [cost(part, load, f"{title}, {P99}", kind + P99),
+            cost(part, load, f"The same, {P999}", kind + P999)]
+
+
 def workloads(column: str) -> list[Line]:
-    units = {"java-batches": RECORDS, "many-partitions": MB_S, "small-requests": "requests/s",
-             "small-requests-one-by-one": "requests/s", "bulk": MB_S}
+    units = {"java-batches": RECORDS, "many-partitions": MB_S, "small-requests": REQUESTS,
+             "small-requests-one-by-one": REQUESTS, "bulk": MB_S}
     return [rate(column, name, f"{ROWS[name].title}, {unit}", unit) for name, unit in units.items()]
 
 
@@ -94,25 +108,40 @@ def scripted(part: str, load: str, key: str, title: str, *, is_rate: bool = True
 
 
 TABLES = {
-    "steady": Table([
-        *workloads(STEADY),
-        cost(STEADY, "small-requests-one-by-one", "One in flight, p99, ms", "answer p99, ms"),
-    ], "Steady state: retention deletes, and a consumer follows"),
+    "defaults": Table([
+        rate(HEADLINE, "default-batches", "16 KiB batches of 100-byte records, records/s", RECORDS),
+        rate(HEADLINE, "default-bulk", "100 KiB, 16 partitions, MB/s", MB_S),
+        rate(HEADLINE, "default-small", "170 bytes, 16 in flight, requests/s", REQUESTS),
+        rate(HEADLINE, "default-one-by-one", "170 bytes, one in flight, requests/s", REQUESTS),
+        *tail(HEADLINE, "default-one-by-one", "Its acknowledgement", "answer "),
+        *tail(HEADLINE, "default-latency", "Producer to consumer"),
+    ], "Default topics, and a consumer follows"),
+    "particular": Table([
+        rate(HEADLINE, "recent-readers", "One consumer reads a burst, MB/s", ONE_READER),
+        rate(HEADLINE, "recent-readers", "Four consumers read a burst, MB/s", FOUR_READERS),
+        rate(HEADLINE, "many-readers", "32 consumers read a burst, MB/s", MB_S),
+        cost(HEADLINE, "waiting-consumers", "A record reaches 500 waiting consumers, p50, ms", P50),
+        rate(HEADLINE, "offset-commits", "Offset commits one by one, a second", COMMITS),
+        replace(rate(HEADLINE, "offset-commits",
+                     "The same; in Kafka's column, a loop of synced writes", COMMITS),
+                other=(f"offset-commits/{HEADLINE}", RAW_DISK)),
+        rate(HEADLINE, "few-connections", "8 connections, one in flight, requests/s", REQUESTS),
+        rate(HEADLINE, "many-connections", "1,000 such connections, requests/s", REQUESTS),
+        rate(HEADLINE, "recompression", "The topic compresses with zstd, records/s", RECORDS),
+        rate(HEADLINE, "retained-batches", "16 KiB batches under retention, records/s", RECORDS),
+    ], "Particular loads"),
+    "steady": Table([line for line in workloads(STEADY) if line.load != "java-batches"],
+                    "Retention deletes small segments, and a consumer follows"),
     "durable": Table(
         [replace(line, own=(f"{line.load}/{STEADY}", CORELOG)) for line in workloads(DURABLE)
          if line.load in ("java-batches", "small-requests-one-by-one")],
         "The same, both from disk: Kafka with flush.messages=1"),
-    "growing": Table(workloads(GROWING), "Bursts into new logs, on a new Corelog process"),
     "first-hour": Table([
-        rate(FIRST_HOUR, "write", "100 KiB batches into a new topic, MB/s", MB_S),
-        rate(FIRST_HOUR, "one-reader", "One consumer reads that topic, MB/s", MB_S),
-        rate(FIRST_HOUR, "four-readers", "Four consumers read that topic, MB/s", MB_S),
         rate(FIRST_HOUR, "cold-reader", "One consumer reads from disk, MB/s", MB_S),
-        cost(FIRST_HOUR, "idle", "Producer to consumer, p99, ms", P99),
-        cost(FIRST_HOUR, "deletion", "The same after a topic's deletion", P99),
+        *tail(FIRST_HOUR, "deletion", "Producer to consumer after a topic's deletion"),
         rate(FIRST_HOUR, "producer-100", "kafka-producer-perf-test, 100 bytes, records/s", RECORDS),
         cost(FIRST_HOUR, "e2e", "kafka-e2e-latency, mean, ms", MEAN),
-    ], "New topics, readers and Kafka's tools"),
+    ], "Cold reads and Kafka's tools"),
     "production": Table([
         rate(PRODUCTION, PIPELINE, f"Records/s at a p99 under {MAX_P99_MS} ms", SUSTAINED),
         rate(PRODUCTION, PIPELINE, "Records/s at saturation", PEAK),
@@ -122,7 +151,9 @@ TABLES = {
         rate(QUEUES, "queue-single-64k", "100 workers, one record a poll", RECORDS),
     ], "A share group, with clients tuned for Kafka"),
     "recovery": Table([
-        *(cost(FAILOVER, name, f"{FAILURES[name].title}, ms", LONGEST_WAIT)
+        *(cost(FAILOVER, name, f"{FAILURES[name].title}, Java producer, ms", JAVA_WAIT)
+          for name in ("kill", "pause")),
+        *(cost(FAILOVER, name, f"{FAILURES[name].title}, impatient producer, ms", LONGEST_WAIT)
           for name in ("kill", "kill-quorum", "pause")),
         restarted("Restart with 9,990 partitions, ms", "kill -9: every partition, ms"),
     ]),

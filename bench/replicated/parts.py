@@ -1,6 +1,6 @@
 """The report's parts, their loads, and the names of their metrics."""
 
-MATRIX, FIRST_HOUR, PRODUCTION = "matrix", "first-hour", "production"
+HEADLINE, MATRIX, FIRST_HOUR, PRODUCTION = "headline", "matrix", "first-hour", "production"
 FAILOVER, PARTITIONS, QUEUES = "failover", "partitions", "queues"
 # Each of these is measured by the script of its name in bench/.
 SERVICES, MIRROR, TIERING = "services", "mirror", "tiering"
@@ -8,12 +8,20 @@ SERVICES, MIRROR, TIERING = "services", "mirror", "tiering"
 LIMIT, OTHER = "limit", "other"
 
 MB_S, RECORDS, MEAN, VALUE = "MB/s", "records/s", "mean, ms", "value"
-P50, P99 = "p50, ms", "p99, ms"
+P50, P99, P999 = "p50, ms", "p99, ms", "p99.9, ms"
+COMMITS, ONE_READER, FOUR_READERS = "commits/s", "one reader, MB/s", "four readers, MB/s"
+JAVA_WAIT = "longest wait of the Java producer, ms"
 DEVICE_READS, DEVICE_WRITES = "device reads, MB/s", "device writes, MB/s"
 READ_PER_BYTE, OFFERED = "device bytes read per byte served", "offered, MB/s"
 BROKER_CPU, RESIDENT, SECONDS = "brokers' CPU, % of a core", "resident, MiB", "seconds"
 
-NEW_TOPICS = ["write", "one-reader", "four-readers", "cold-reader", "deletion"]
+# The loads of the headline. The heavy ones write gigabytes.
+LIGHT_LOADS = ["default-latency", "waiting-consumers", "offset-commits", "default-one-by-one",
+               "few-connections", "many-connections", "default-small"]
+HEAVY_LOADS = ["recompression", "default-batches", "default-bulk", "recent-readers", "many-readers",
+               "retained-batches"]
+
+NEW_TOPICS = ["write", "cold-reader", "deletion"]
 TOOLS = ["producer-1k", "producer-100", "consumer", "e2e"]
 BACKGROUND = ["idle", "deletion", "catch-up", "scrub", "prewriting", "prewriting-slow"]
 GROWTH = "growth"
@@ -29,6 +37,7 @@ RESTART, SPREAD = "restart", "spread"
 
 # The loads of all parts but the matrix.
 PARTS = {
+    HEADLINE: [*LIGHT_LOADS, *HEAVY_LOADS],
     FIRST_HOUR: list(dict.fromkeys([*NEW_TOPICS, *TOOLS, *BACKGROUND, GROWTH])),
     PRODUCTION: [PIPELINE, EXACTLY_ONCE],
     FAILOVER: ["kill", "kill-quorum", "pause", "pause-quorum", "rolling"],
@@ -39,5 +48,4 @@ PARTS = {
     TIERING: ["producers", "history"],
 }
 # Names for several loads.
-GROUPS = PARTS | {"new-topics": NEW_TOPICS, "readers": ["one-reader", "four-readers"],
-                  "tools": TOOLS, "background": BACKGROUND}
+GROUPS = PARTS | {"new-topics": NEW_TOPICS, "tools": TOOLS, "background": BACKGROUND}

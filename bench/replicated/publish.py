@@ -3,14 +3,13 @@
 import json
 import subprocess
 from pathlib import Path
-from statistics import median
+from statistics import median, mode
 
 from .matrix import (
     CORELOG,
     IS_WARM,
     KAFKA,
     MAX_LAG_S,
-    RAW_DISK,
     RAW_SYNC,
     RAW_WRITE,
     ROWS,
@@ -19,7 +18,7 @@ from .matrix import (
 from .page import LINES, TABLES, Line, Table
 from .parts import P99, PIPELINE, PRODUCTION, RATES
 from .render import figure, grid, spread
-from .rounds import Rounds
+from .rounds import Cell, Conditions, Rounds
 from .scenarios import LAG, RESETS, STEAL, TRIMMED
 
 DATA = "rounds.jsonl"
@@ -35,11 +34,12 @@ def flaws(rounds: Rounds, line: Line) -> list[str]:
     for cell in line.cells:
         scenario, system = cell
         is_warm = rounds.values((warm_up, system), IS_WARM) + rounds.values(cell, IS_WARM)
+        is_retained = scenario.endswith(STEADY) or scenario.startswith("retained")
         checks = {
             "consumer fell behind": max(rounds.values(cell, LAG), default=0) > MAX_LAG_S
                 or any(rounds.values(cell, RESETS)),
             "retention did not delete in every partition":
-                scenario.endswith(STEADY) and min(rounds.values(cell, TRIMMED), default=1) < 1,
+                is_retained and min(rounds.values(cell, TRIMMED), default=1) < 1,
             "warm-up ended at its time limit": not all(is_warm)}
         owner = system.title() if system in (CORELOG, KAFKA) else "The JVM"
         found += [f"{owner}'s {flaw}." for flaw, has_failed in checks.items() if has_failed]
@@ -60,38 +60,62 @@ def cells(rounds: Rounds, line: Line) -> list[str]:
             f"**{ratio}**" if is_behind else ratio]
 
 
+def build(rounds: Rounds, line: Line) -> str:
+    """Empty if the line has not been measured."""
+    known = rounds.origins[line.own[0]] if rounds.values(line.own, line.metric) else {}
+    return known.get("build", "").removeprefix("corelog ")
+
+
 def markdown(rounds: Rounds, table: Table) -> str:
-    notes = dict.fromkeys(flaw for line in table.lines for flaw in flaws(rounds, line))
-    text = grid(table.head, [cells(rounds, line) for line in table.lines]) or "Not measured."
-    return f"{text}\n\n† {' '.join(notes)}" if notes else text
+    """A row names its build if that is not the table's."""
+    lines = [line for line in table.lines if build(rounds, line)]
+    if not lines:
+        return "Not measured."
+    usual, rows = mode(build(rounds, line) for line in lines), []
+    for line in lines:
+        name, *figures = cells(rounds, line)
+        own = build(rounds, line)
+        rows.append([name if own == usual else f"{name}; build {own}", *figures])
+    notes = dict.fromkeys(flaw for line in lines for flaw in flaws(rounds, line))
+    footnote = f" † {' '.join(notes)}" if notes else ""
+    return f"{grid(table.head, rows)}\n\nBuild {usual}.{footnote}"
 
 
-def setup(rounds: Rounds) -> str:
-    known = rounds.conditions
-    builds = "; ".join(known[name] for name in ("build", "rival") if name in known)
-    lines = [builds + (f"; `{known['flags']}`" if known.get("flags") else ""),
-             known.get("machine", "")]
-    write, sync = (rounds.values((RAW_DISK, RAW_DISK), one) for one in (RAW_WRITE, RAW_SYNC))
-    if write:
+def setup(rounds: Rounds, known: Conditions, measured: list[Cell]) -> str:
+    """The conditions of one run."""
+    own = ", ".join(filter(None, (known.get("build"), known.get("built as"))))
+    flags = f"`{known['flags']}`" if known.get("flags") else ""
+    congestion = known.get("congestion control", "not recorded")
+    lines = ["; ".join(filter(None, (own and f"**{own}**", known.get("rival"), flags))),
+             known.get("machine", ""), f"TCP congestion control: {congestion}"]
+    if disks := [one for one in rounds.readings(measured) if RAW_WRITE in one]:
+        write, sync = ([one[metric][0] for one in disks] for metric in (RAW_WRITE, RAW_SYNC))
         lines.append(f"The disk writes {spread(write)} MB/s, and a durable 4 KiB write takes"
                      f" {spread(sync)} µs")
-    shown = rounds.readings(dict.fromkeys(cell for line in LINES for cell in line.cells))
+    shown = rounds.readings({cell for line in LINES for cell in line.cells} & set(measured))
     if steal := [median(one[STEAL]) for one in shown if STEAL in one]:
-        lines.append(f"The host took {figure(median(steal), 2)} % of the CPU time in the median"
-                     f" round (steal), and at most {figure(max(steal), 2)} %")
-    return "\n".join(f"- {line}." for line in lines)
+        lines.append(f"Steal was {figure(median(steal), 2)} % in the median round, and at most"
+                     f" {figure(max(steal), 2)} %")
+    return "- " + "\n  ".join(f"{line}." for line in lines)
 
 
 def blocks(rounds: Rounds) -> dict[str, str]:
-    return {"setup": setup(rounds)} | {
+    return {"setup": "\n".join(setup(rounds, *run) for run in reversed(rounds.runs()))} | {
         name: markdown(rounds, table) for name, table in TABLES.items()}
 
 
 def bars(rounds: Rounds) -> list[tuple[str, list[tuple[str, list[float]]]]]:
-    groups = [(table.charted, [(title(rounds, line), ratios) for line in table.lines
-                               if line.is_rate and min(ratios := line.ratios(rounds), default=0)])
-              for table in TABLES.values() if table.charted]
-    return [group for group in groups if group[1]]
+    """A heading names the builds of its rows."""
+    groups = []
+    for table in TABLES.values():
+        lines = [line for line in table.lines
+                 if line.is_rate and line.other and line.other[1] == KAFKA
+                 and min(line.ratios(rounds), default=0)]
+        if table.charted and lines:
+            builds = ", ".join(dict.fromkeys(build(rounds, line).split()[0] for line in lines))
+            groups.append((f"{table.charted} ({builds})",
+                           [(title(rounds, line), line.ratios(rounds)) for line in lines]))
+    return groups
 
 
 def curves(rounds: Rounds) -> list[tuple[str, Curve, list[Curve]]]:
@@ -107,15 +131,22 @@ def curves(rounds: Rounds) -> list[tuple[str, Curve, list[Curve]]]:
     return found
 
 
-def publish(bench: Path, rounds: Rounds, page: Path) -> None:
+def filled(text: str, rounds: Rounds) -> str:
     """Each block replaces the text between `<!--NAME-->` and `<!--/NAME-->`."""
-    text = page.read_text()
     for name, block in blocks(rounds).items():
         begin, end = f"<!--{name}-->", f"<!--/{name}-->"
         before, _, rest = text.partition(begin)
         _, found, after = rest.partition(end)
-        assert found, f"{page} needs the lines {begin} and {end}"
+        assert found, f"the page needs the lines {begin} and {end}"
         text = f"{before}{begin}\n\n{block}\n\n{end}{after}"
+    return text
+
+
+def publish(bench: Path, measured: Rounds, page: Path) -> None:
+    """The page keeps its rounds of the scenarios that were not measured again."""
+    rounds = Rounds(page.with_name(DATA))
+    rounds.take(measured)
+    text = filled(page.read_text(), rounds)
     for flag, data, name in (("--ratios", bars(rounds), "ratios.svg"),
                              ("--curves", curves(rounds), "production.svg")):
         chart = page.with_name(name)
@@ -123,7 +154,6 @@ def publish(bench: Path, rounds: Rounds, page: Path) -> None:
             subprocess.run([bench, "chart", flag, "/dev/stdin", "--out", chart],
                            input=json.dumps(data), text=True, check=True)
         else:
-            # The earlier chart is of another build.
             chart.unlink(missing_ok=True)
     page.with_name(DATA).write_text(rounds.text())
     page.write_text(text)

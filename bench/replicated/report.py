@@ -11,6 +11,8 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Collection
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from statistics import geometric_mean
 
@@ -19,8 +21,9 @@ from tests.cluster.nodes import NEWEST_KAFKA
 from . import page
 from .balloon import await_reports
 from .common import CORES, OUT, ROOT, check_options, log
-from .failover import Failover
+from .failover import Failover, java_producer
 from .first_hour import FirstHour
+from .headline import measure_headline
 from .matrix import (
     COLUMNS,
     CORELOG,
@@ -34,7 +37,18 @@ from .matrix import (
     TMPFS,
 )
 from .partitions import measure_partitions
-from .parts import FAILOVER, FIRST_HOUR, GROUPS, MATRIX, PARTITIONS, PARTS, PRODUCTION, QUEUES
+from .parts import (
+    FAILOVER,
+    FIRST_HOUR,
+    GROUPS,
+    HEADLINE,
+    JAVA_WAIT,
+    MATRIX,
+    PARTITIONS,
+    PARTS,
+    PRODUCTION,
+    QUEUES,
+)
 from .production import measure_production
 from .publish import DATA, blocks, publish
 from .queues import measure_queues
@@ -49,6 +63,7 @@ from .topics import Topic
 # One pass of Kafka's warm-up over the rows.
 PASS_S = 10
 LOADS = {MATRIX: list(ROWS)} | PARTS
+PACKAGED = "the packages' build"
 # A file of results has one value of each. With any but the default, the page is not rewritten.
 DEFAULTS = {"scale": 1, "seconds": COLUMNS[STEADY][1], "corelog_set": [], "no_consumer": False}
 
@@ -81,6 +96,8 @@ def parse_options(arguments: list[str]) -> argparse.Namespace:
     add("--system", type=names_of((CORELOG, KAFKA)), default=[CORELOG, KAFKA], metavar="NAME,...",
         help="corelog, kafka (default: both)")
     add("--corelog", type=Path, metavar="BINARY", help="the broker (default: from scripts/pgo)")
+    add("--built-as", default="", metavar="TEXT",
+        help="how --corelog was built, for the page: 'a release build', for example")
     add("--bench", type=Path, metavar="BINARY", help="corelog-bench (default: a build with LTO)")
     add("--baseline", type=Path, metavar="BINARY", help="also measure this build of Corelog")
     add("--corelog-set", action="append", default=[], metavar="KEY=VALUE",
@@ -101,7 +118,8 @@ def parse_options(arguments: list[str]) -> argparse.Namespace:
         help="the page, beside which the charts and the data file are written")
     add("--render", action="store_true",
         help="measure nothing: show --results or the page's data file, and rewrite the page")
-    add("--publish", action="store_true", help="rewrite the page even after a partial or short run")
+    add("--publish", action="store_true",
+        help="rewrite the page even after a partial or short run; its other rows stay")
     return checked(parser, parser.parse_intermixed_args(arguments))
 
 
@@ -180,6 +198,8 @@ class Report(Runner):
     def measure_part(self, part: str, names: list[str]) -> None:
         if part == MATRIX:
             self.measure_matrix(names)
+        elif part == HEADLINE:
+            measure_headline(self, names)
         elif part == FIRST_HOUR:
             FirstHour(self, names).run()
         elif part == PRODUCTION:
@@ -194,15 +214,33 @@ class Report(Runner):
             measure_scripted(self, part, names)
 
     def measure_failover(self, names: list[str]) -> None:
-        """A round is one fault of each kind."""
-        for system in self.systems:
-            with (self.attempt(f"{FAILOVER}, {system}"),
-                  self.cluster(system, BROKERS, has_tmpfs=False, part=FAILOVER) as cluster):
-                failover = Failover(cluster)
-                for in_turn in self.rounds(names):
-                    for name in in_turn:
-                        wait_ms = failover.measure(name)
-                        self.record_values(f"{name}/{FAILOVER}", system, {LONGEST_WAIT: wait_ms})
+        """A round is one fault of each kind. A cluster is given up after a failed measurement."""
+        sides: dict[str, Failover] = {}
+
+        def measure(name: str, system: str) -> None:
+            with self.attempt(f"{name}, {system}"):
+                failover = sides.pop(system)
+                values = {LONGEST_WAIT: failover.measure(name), JAVA_WAIT: failover.java_wait_ms}
+                self.record_values(f"{name}/{FAILOVER}", system, values)
+                sides[system] = failover
+
+        with contextlib.ExitStack() as stack:
+            for system in self.systems:
+                with self.attempt(f"{FAILOVER}, {system}"):
+                    cluster = stack.enter_context(
+                        self.cluster(system, BROKERS, has_tmpfs=False, part=FAILOVER))
+                    failover = Failover(cluster)
+                    failover.java = stack.enter_context(java_producer(cluster))
+                    sides[system] = failover
+            for in_turn in self.rounds(names):
+                for name in in_turn:
+                    if name.startswith("pause"):
+                        # The Java producers only sleep through their timeouts.
+                        with ThreadPoolExecutor() as pool:
+                            list(pool.map(partial(measure, name), list(sides)))
+                    else:
+                        for system in list(sides):
+                            measure(name, system)
 
     def measure_matrix(self, chosen: list[str]) -> None:
         if KAFKA in self.systems:
@@ -231,7 +269,11 @@ class Report(Runner):
                 flag = f"--{name.replace('_', '-')}"
                 flags += [flag if one is True else f"{flag}={one}"
                           for one in (value if isinstance(value, list) else [value])]
+        if CORELOG in self.binaries:
+            found["built as"] = self.options.built_as if self.options.corelog else PACKAGED
+        congestion = Path("/proc/sys/net/ipv4/tcp_congestion_control").read_text().strip()
         return found | {"rival": f"Apache Kafka {NEWEST_KAFKA} on {java}", "machine": machine(),
+                        "congestion control": congestion,
                         "flags": shlex.join(flags)}
 
     def measure_bound(self, name: str, column: str, load: Readings) -> None:

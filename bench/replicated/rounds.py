@@ -1,4 +1,4 @@
-"""The report's data file: JSON lines with the conditions, and then with one round each."""
+"""The report's data files. A line of JSON has one round, or the conditions of those below."""
 
 import json
 import sys
@@ -9,6 +9,7 @@ from .scenarios import Readings
 
 # A scenario, such as `bulk/steady`, and a system.
 Cell = tuple[str, str]
+Conditions = dict[str, str]
 CONDITIONS = "conditions"
 
 
@@ -24,11 +25,13 @@ def text_of(fields: Mapping[str, object]) -> str:
 
 
 class Rounds:
-    """All rounds of a file have the same conditions. A repeated round replaces the earlier one."""
+    """A scenario's rounds have the same conditions. A repeated round replaces the earlier one."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
-        self.conditions: dict[str, str] = {}
+        # The latest, and those of each scenario.
+        self.conditions: Conditions = {}
+        self.origins: dict[str, Conditions] = {}
         self.results: dict[Cell, dict[int, Readings]] = {}
         for number, text in enumerate(path.read_bytes().splitlines() if path.exists() else [], 1):
             try:
@@ -39,15 +42,20 @@ class Rounds:
     def read(self, text: str | bytes) -> None:
         fields = json.loads(text)
         if CONDITIONS in fields:
-            for name, value in fields[CONDITIONS].items():
-                if self.conditions.setdefault(name, value) != value:
-                    sys.exit(f"{self.path} has rounds with the {name} {self.conditions[name]!r},"
-                             f" which do not mix with {value!r}")
+            if self.conflict(fields[CONDITIONS]):
+                self.conditions = {}
+            self.conditions |= fields[CONDITIONS]
             return
         cell, number = (fields.pop("scenario"), fields.pop("system")), int(fields.pop("round"))
+        self.origins[cell[0]] = self.conditions
         self.results.setdefault(cell, {})[number] = {
             metric: list(map(float, value if isinstance(value, list) else [value]))
             for metric, value in fields.items()}
+
+    def conflict(self, conditions: Mapping[str, str]) -> str:
+        """The first name that has another value in the latest conditions."""
+        return next((name for name, value in conditions.items()
+                     if self.conditions.get(name, value) != value), "")
 
     def append(self, text: str) -> None:
         self.read(text)
@@ -56,17 +64,36 @@ class Rounds:
 
     def begin(self, conditions: Mapping[str, str]) -> None:
         """Exits if the file has other conditions."""
+        if name := self.conflict(conditions):
+            sys.exit(f"{self.path} has rounds with the {name} {self.conditions[name]!r},"
+                     f" which do not mix with {conditions[name]!r}")
         if not conditions.items() <= self.conditions.items():
             self.append(text_of({CONDITIONS: conditions}))
 
     def add(self, cell: Cell, number: int, readings: Readings) -> None:
         self.append(line_of(cell, number, readings))
 
+    def take(self, newer: "Rounds") -> None:
+        """Their scenarios replace these, with the rounds of all systems."""
+        kept = {cell: one for cell, one in self.results.items() if cell[0] not in newer.origins}
+        self.results = kept | newer.results
+        self.origins |= newer.origins
+
+    def runs(self) -> list[tuple[Conditions, list[Cell]]]:
+        """The cells of each set of conditions."""
+        found: dict[str, tuple[Conditions, list[Cell]]] = {}
+        for cell in self.results:
+            conditions = self.origins[cell[0]]
+            found.setdefault(text_of(conditions), (conditions, []))[1].append(cell)
+        return list(found.values())
+
     def text(self) -> str:
         """The file without the rounds that were replaced."""
-        return text_of({CONDITIONS: self.conditions}) + "".join(
-            line_of(cell, number, readings) for cell, rounds in self.results.items()
-            for number, readings in sorted(rounds.items()))
+        return "".join(
+            text_of({CONDITIONS: conditions}) + "".join(
+                line_of(cell, number, readings) for cell in cells
+                for number, readings in sorted(self.results[cell].items()))
+            for conditions, cells in self.runs())
 
     def by_round(self, cell: Cell, metric: str) -> dict[int, float]:
         """Without the metrics that have a value for each offered rate."""
@@ -78,6 +105,8 @@ class Rounds:
         return list(self.by_round(cell, metric).values())
 
     def ratios(self, own: Cell, other: Cell, metric: str) -> list[float]:
+        if self.origins.get(own[0]) != self.origins.get(other[0]):
+            return []
         others = self.by_round(other, metric)
         return [value / others[number] for number, value in self.by_round(own, metric).items()
                 if others.get(number)]

@@ -24,7 +24,7 @@ from .matrix import (
     WARMED_FOR,
     profile_settings,
 )
-from .parts import MATRIX, PRODUCTION
+from .parts import HEADLINE, MATRIX, PRODUCTION
 from .render import brief
 from .rounds import Rounds
 from .scenarios import STEAL, Readings, measure_disk
@@ -84,7 +84,8 @@ class Runner:
         if system == CORELOG:
             settings |= dict(setting.split("=", 1) for setting in self.options.corelog_set)
         setup = Setup(self.binaries.get(system, Path()), default_memory_mib(nodes), settings,
-                      has_default_retention=part != MATRIX, is_secured=part == PRODUCTION)
+                      has_default_retention=part not in (HEADLINE, MATRIX),
+                      is_secured=part == PRODUCTION)
         directory = Path(tempfile.mkdtemp(prefix=f"report-{system}-", dir=OUT))
         earlier_failures = len(self.failures)
         with contextlib.ExitStack() as stack:

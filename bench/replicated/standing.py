@@ -102,12 +102,15 @@ class Standing:
             return any(any(node.data.glob("*-delete")) for node in self.cluster.brokers)
         return self.gauge("corelog_deletion_backlog_bytes") > 0
 
+    def await_deletion(self) -> None:
+        until(lambda: require(not self.is_deleting(), "deleted files remain"), FREEING_S, 0.05)
+        os.sync()
+
     def settle(self) -> None:
         """Waits for the end of deletion, writeback, prewriting and other background work."""
         # Kafka renames a deleted topic's directories after its response.
         time.sleep(MIN_S)
-        until(lambda: require(not self.is_deleting(), "deleted files remain"), FREEING_S)
-        os.sync()
+        self.await_deletion()
         await_reports(self.scale)
         deadline = time.monotonic() + SETTLE_S * self.scale
         while time.monotonic() < deadline:
