@@ -100,6 +100,9 @@ pub(crate) async fn try_create(
     let envelope = forwarding::envelope(broker, frame, client).ok()?;
     let sent = forwarding::send(broker, envelope);
     let reply = shard.until(shard.instant().plus_ms(WAIT_MS), sent).await;
+    if reply.is_none() && !broker.creations.note_late(shard.instant()) {
+        return None;
+    }
     let decode = move || {
         let frame = reply.unwrap_or(Err(PeerFailure::TimedOut))?;
         let mut results = forwarding::decode::<CreateTopicsRequest>(frame, VERSION)?.topics;

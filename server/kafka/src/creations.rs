@@ -27,6 +27,8 @@ pub(crate) struct Creations {
     held: Mutex<BTreeMap<String, Instant>>,
     /// The first and the last refusal of each internal topic that has too few brokers.
     refused: Mutex<BTreeMap<String, (Instant, Instant)>>,
+    /// When a client first gave up its wait for the controller, since the last response.
+    late_since: Mutex<Option<Instant>>,
 }
 
 impl Creations {
@@ -43,9 +45,17 @@ impl Creations {
         });
     }
 
+    /// Notes that a client has waited in vain, and returns whether that has gone on for too long.
+    /// The controller of a new cluster postpones topics for some seconds, and that is no fault.
+    pub(crate) fn note_late(&self, now: Instant) -> bool {
+        let mut since = self.late_since.lock().unwrap_or_else(PoisonError::into_inner);
+        now >= since.get_or_insert(now).plus_ms(IN_FLIGHT_MS)
+    }
+
     /// Notes the controller's response. A topic that it has created may be deleted and requested
     /// again at once.
     pub(crate) fn end(&self, now: Instant, results: &[CreatableTopicResult]) {
+        *self.late_since.lock().unwrap_or_else(PoisonError::into_inner) = None;
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
         for result in results {
             let pause_ms = if result.error_code == ErrorCode::None { 0 } else { PAUSE_MS };
@@ -79,6 +89,15 @@ impl Creations {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_late_controller_is_a_fault_only_if_it_stays_late() {
+        let creations = Creations::default();
+        let is_fault = |ms| creations.note_late(Instant(0).plus_ms(ms));
+        assert_eq!([0, IN_FLIGHT_MS - 1, IN_FLIGHT_MS].map(is_fault), [false, false, true]);
+        creations.end(Instant(0).plus_ms(IN_FLIGHT_MS), &[]);
+        assert_eq!([2 * IN_FLIGHT_MS, 3 * IN_FLIGHT_MS].map(is_fault), [false, true]);
+    }
 
     #[test]
     fn a_topic_has_one_request_in_flight_and_a_pause_after_a_refusal() {
