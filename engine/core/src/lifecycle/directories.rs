@@ -9,7 +9,7 @@ use crate::id::{Instant, ShardId, TopicPartition};
 use crate::io::disk::Health;
 use crate::io::lifecycle::MembershipSetup;
 use crate::io::notice::lifecycle::LifecycleNotice;
-use crate::lifecycle::survey::{Local, Survey, Surveyor};
+use crate::lifecycle::survey::{Held, Local, Survey, Surveyor};
 use crate::lifecycle::{Action, Step};
 use crate::metadata::Image;
 use crate::metadata::record::DirectoryId;
@@ -153,6 +153,7 @@ impl Directories {
             let has_unusable_directories = self.setup.has_unusable_directories;
             let local = Local {
                 offline: &self.offline,
+                chosen: &self.chosen,
                 lost: &self.lost,
                 placement,
                 has_unusable_directories,
@@ -171,7 +172,7 @@ impl Directories {
             }
         }
         if !self.is_calling {
-            self.assign(image, placement.directories(), step);
+            self.assign(image, placement, step);
         }
     }
 
@@ -192,8 +193,9 @@ impl Directories {
         }
     }
 
-    /// Sends the next findings. A new replica goes to the directory with the fewest replicas.
-    fn assign(&mut self, image: &Image, ids: &[DirectoryId], step: &mut Step) {
+    /// Sends the next findings. A new replica goes to the best directory for its topic, and among
+    /// those to the best for all topics.
+    fn assign(&mut self, image: &Image, placement: &Placement, step: &mut Step) {
         let Work::Assigning(survey) = &mut self.work else { return };
         if survey.misplaced.is_empty() {
             let until = step.now.plus_ms((survey.pieces - 1) * PAUSE_MS);
@@ -204,17 +206,25 @@ impl Directories {
             return;
         }
         let avoided = [&self.failed, &self.cordoned, &self.full];
-        let Survey { misplaced, counts, .. } = survey;
-        let mut choose = || {
-            let rank = |at: &usize| (avoided.map(|all| all.contains(&ids[*at])), counts[*at]);
-            let at = (0..ids.len()).min_by_key(rank).expect("a broker has a directory");
-            counts[at] += 1;
+        let (Survey { misplaced, counts, topics, .. }, ids) = (survey, placement.directories());
+        let mut choose = |partition: TopicPartition| {
+            let first =
+                image.partition(partition).and_then(|state| state.replicas.first().copied());
+            let is_leader = first == Some(placement.broker());
+            let of_topic = topics.get_mut(&partition.topic).expect("the pass has counted it");
+            let best = (0..ids.len()).min_by_key(|at| {
+                let is_avoided = avoided.map(|all| all.contains(&ids[*at]));
+                (is_avoided, rank(of_topic[*at], is_leader), rank(counts[*at], is_leader))
+            });
+            let at = best.expect("a broker has a directory");
+            of_topic[at].count(is_leader, 1);
+            counts[at].count(is_leader, 1);
             ids[at]
         };
         let next = misplaced.drain(misplaced.len().saturating_sub(AT_ONCE)..);
         let replicas = next.map(|(partition, id)| match id {
             Some(id) => (partition, id),
-            None => (partition, *self.chosen.entry(partition).or_insert_with(&mut choose)),
+            None => (partition, *self.chosen.entry(partition).or_insert_with(|| choose(partition))),
         });
         step.actions.push(Action::Assign(replicas.collect()));
         self.is_calling = true;
@@ -246,4 +256,10 @@ impl Directories {
             .map(|(id, _)| *id)
             .collect()
     }
+}
+
+/// The lowest is the best for a new replica. A follower prefers a directory with many leaders, so
+/// one with the fewest leaders always has the fewest replicas too, and both stay within one.
+fn rank(held: Held, is_leader: bool) -> (u64, u64) {
+    if is_leader { (held.leaders, held.replicas) } else { (held.replicas, u64::MAX - held.leaders) }
 }

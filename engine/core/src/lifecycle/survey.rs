@@ -1,9 +1,9 @@
 //! Passes over the partitions, in pieces: which replicas of this broker need a directory, and
 //! whether any partition depends on this broker.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::id::TopicPartition;
+use crate::id::{TopicId, TopicPartition};
 use crate::lifecycle::walk::{Visit, Walk};
 use crate::metadata::Image;
 use crate::metadata::image::{Configs, PartitionState, Topic};
@@ -16,11 +16,29 @@ const PIECE: usize = if cfg!(test) { 3 } else { 1_024 };
 
 const MIN_ISR: &str = "min.insync.replicas";
 
+/// Replicas in one directory.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Held {
+    pub(super) replicas: u64,
+    /// Those that are their partition's preferred leader.
+    pub(super) leaders: u64,
+}
+
+impl Held {
+    pub(super) fn count(&mut self, is_leader: bool, sign: i64) {
+        let add = |sum: u64, sign| sum.checked_add_signed(sign).expect("it was counted");
+        self.replicas = add(self.replicas, sign);
+        self.leaders = add(self.leaders, if is_leader { sign } else { 0 });
+    }
+}
+
 /// The facts besides the metadata that decide where a replica belongs.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Local<'a> {
     /// The partitions whose logs are offline.
     pub(super) offline: &'a BTreeSet<TopicPartition>,
+    /// The directories of new replicas that the metadata may not show yet.
+    pub(super) chosen: &'a BTreeMap<TopicPartition, DirectoryId>,
     /// `lost.log.dirs`
     pub(super) lost: &'a [DirectoryId],
     pub(super) has_unusable_directories: bool,
@@ -45,7 +63,7 @@ pub(super) struct Surveyor {
     /// The default `min.insync.replicas` by which `needed` was counted.
     min_isr: Option<u32>,
     /// The replicas in each directory.
-    counts: Vec<u64>,
+    counts: Vec<Held>,
     /// The replicas whose partitions have too few in-sync replicas on other brokers.
     needed: u64,
 }
@@ -54,8 +72,11 @@ pub(super) struct Surveyor {
 #[derive(Debug, Default)]
 pub(super) struct Survey {
     pub(super) pieces: u64,
-    /// The replicas in each directory.
-    pub(super) counts: Vec<u64>,
+    /// The replicas in each directory, with those for which it is chosen.
+    pub(super) counts: Vec<Held>,
+    /// The same for each topic with a misplaced replica, and for the one that was visited last.
+    pub(super) topics: BTreeMap<TopicId, Vec<Held>>,
+    visited: Option<TopicId>,
     /// Replicas whose directory the controller must be told; `None` if it is yet to be chosen.
     pub(super) misplaced: Vec<(TopicPartition, Option<DirectoryId>)>,
     /// How many of those were in a directory that is gone.
@@ -71,7 +92,8 @@ impl Surveyor {
     pub(super) fn begin(&mut self, image: &Image, directories: usize, min_isr: Option<u32>) {
         let min_isr = min_isr_of(&image.broker_configs(None)).or(min_isr);
         if !self.walk.is_complete() || (self.min_isr, self.counts.len()) != (min_isr, directories) {
-            *self = Surveyor { min_isr, counts: vec![0; directories], ..Surveyor::default() };
+            let counts = vec![Held::default(); directories];
+            *self = Surveyor { min_isr, counts, ..Surveyor::default() };
         }
         self.walk.begin(image);
     }
@@ -84,6 +106,7 @@ impl Surveyor {
     /// Looks at the next partitions. Returns whether the pass is complete.
     pub(super) fn next_piece(&mut self, survey: &mut Survey, local: Local<'_>) -> bool {
         survey.pieces += 1;
+        survey.counts.resize(self.counts.len(), Held::default());
         let broker = local.placement.broker();
         for _ in 0..PIECE {
             let (topic, index, sign) = match self.walk.step() {
@@ -91,8 +114,11 @@ impl Surveyor {
                 Some(Visit::Current(topic, index)) => (topic, index, 1),
                 Some(Visit::Between) => continue,
                 None => {
-                    (survey.counts, survey.is_dispensable) =
-                        (self.counts.clone(), self.needed == 0);
+                    for (sum, recorded) in survey.counts.iter_mut().zip(&self.counts) {
+                        sum.replicas += recorded.replicas;
+                        sum.leaders += recorded.leaders;
+                    }
+                    survey.is_dispensable = self.needed == 0;
                     return true;
                 }
             };
@@ -100,19 +126,21 @@ impl Surveyor {
             if !state.replicas.contains(&broker) {
                 continue;
             }
-            let count =
-                |sum: &mut u64| *sum = sum.checked_add_signed(sign).expect("it was counted");
             let configured = min_isr_of(&topic.configs).or(self.min_isr);
             let min_isr = configured.unwrap_or(replica_defaults::min_isr_of(&state)).max(1);
             let others = state.isr.iter().filter(|one| **one != broker).count();
             if state.leader == BrokerId::NONE || others < min_isr as usize {
-                count(&mut self.needed);
+                self.needed = self.needed.checked_add_signed(sign).expect("it was counted");
             }
             let location = local.placement.location_in(topic, index);
+            let is_leader = state.replicas[0] == broker;
             if let Location::Hosted(directory) = location {
-                count(&mut self.counts[usize::from(directory.0)]);
+                self.counts[usize::from(directory.0)].count(is_leader, sign);
             }
             let partition = TopicPartition { topic: topic.id, index };
+            if sign > 0 {
+                survey.count(partition, is_leader, location, local);
+            }
             if sign > 0 && survey.look(topic, partition, location, local) {
                 self.walk.revisit(partition);
             }
@@ -126,6 +154,25 @@ fn min_isr_of(configs: &Configs) -> Option<u32> {
 }
 
 impl Survey {
+    /// Counts a replica for its topic. A pass visits the partitions of a topic in a row.
+    fn count(&mut self, at: TopicPartition, is_leader: bool, location: Location, local: Local<'_>) {
+        let has_findings = |topic| self.misplaced.last().is_some_and(|(one, _)| one.topic == topic);
+        let left = self.visited.replace(at.topic).filter(|last| *last != at.topic);
+        if let Some(left) = left.filter(|left| !has_findings(*left)) {
+            self.topics.remove(&left);
+        }
+        let ids = local.placement.directories();
+        let counts =
+            self.topics.entry(at.topic).or_insert_with(|| vec![Held::default(); ids.len()]);
+        if let Location::Hosted(directory) = location {
+            counts[usize::from(directory.0)].count(is_leader, 1);
+        } else if let Some(chosen) = local.chosen.get(&at) {
+            let chosen = ids.iter().position(|id| id == chosen).expect("it is in use");
+            counts[chosen].count(is_leader, 1);
+            self.counts[chosen].count(is_leader, 1);
+        }
+    }
+
     /// Returns whether this broker's replica is among the findings.
     fn look(
         &mut self,

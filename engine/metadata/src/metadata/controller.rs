@@ -190,13 +190,14 @@ fn try_decide(
         }
         Command::AllocateProducerIds { count } => allocate(broker, image, *count)?,
     };
-    Ok((finish(records, command, directories)?, outcome))
+    Ok((finish(records, command, directories, image)?, outcome))
 }
 
 fn finish(
     mut records: Vec<Record>,
     command: &Command,
     mut directories: Directories,
+    image: &Image,
 ) -> Result<Vec<Record>, Refusal> {
     if records.len() > MAX_RECORDS {
         return Err(Refusal::RecordsPerCommand(MAX_RECORDS));
@@ -206,7 +207,7 @@ fn finish(
     }
     // These write the states of partitions that have their directories.
     if !matches!(command, Command::Tiering(TieringCommand::Hold(_) | TieringCommand::Release(..))) {
-        directories.spread(&mut records);
+        directories.spread(&mut records, image);
     }
     Ok(records)
 }

@@ -2,6 +2,7 @@
 
 mod alter;
 mod decide;
+mod directories;
 mod foreign;
 mod grow;
 mod record;

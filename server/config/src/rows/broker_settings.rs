@@ -49,7 +49,7 @@ const MACHINE: &[Setting] = &[
             "The directories that hold everything Corelog writes, one for each disk. The first \
              start puts the metadata into `metadata.log.dir`, without which a single node cannot \
              start. Any other that fails, or is left out, takes only its own partitions offline. \
-             A new partition goes to the working one that has the fewest.",
+             A new partition goes to the working one that has the fewest of its topic.",
         ),
     row("cordoned.log.dirs", Kind::List(Form::Path)).default("").live().doc(
         "Directories in which no partition is created, and to which none is moved; `*` is all. \

@@ -2,6 +2,7 @@
 
 pub(crate) mod controller;
 mod directories;
+mod evenness;
 mod health;
 mod log_ends;
 mod membership;

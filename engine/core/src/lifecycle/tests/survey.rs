@@ -1,6 +1,6 @@
 //! A pass over the changed topics against one over all.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::controller::{Controller, DIRECTORY, ME};
 use crate::id::{PartitionIndex, TopicId, TopicPartition};
@@ -47,6 +47,7 @@ impl Run {
         let placement = Placement::new(ME, 2, [DIRECTORY, SECOND].into(), image.clone());
         let local = Local {
             offline: &self.offline,
+            chosen: &BTreeMap::new(),
             lost: &[],
             has_unusable_directories: false,
             placement: &placement.in_cluster(true),

@@ -110,6 +110,20 @@ fn one_command_spreads_leaders_followers_and_successors_evenly() {
     }
 }
 
+/// Each coordinator's topic is created by a command of its own.
+#[test]
+fn the_partitions_of_a_coordinator_have_even_leaders_in_any_cluster() {
+    for (racks, brokers) in (1..=4).flat_map(|racks| (1..=13).map(move |brokers| (racks, brokers)))
+    {
+        let cluster = even(racks, brokers);
+        for (factor, count) in (1..=brokers.min(3) as u16).zip([50, 7, 50]) {
+            let mut placer = ClusterPlacer::new(&cluster.image);
+            let placed = placer.place(topic_id(brokers as u64), count, factor).unwrap();
+            assert!(spread(0..brokers, &leaders(&placed)) <= 1, "{racks} racks, {brokers} brokers");
+        }
+    }
+}
+
 #[test]
 fn separate_commands_spread_evenly_on_average() {
     const PER_BROKER: usize = 400;
