@@ -82,6 +82,8 @@ pub struct Settings {
     pub recycles_segments: bool,
     /// Bytes of zeroed segment files that a shard may write ahead.
     pub prewritten_bytes: u64,
+    /// Milliseconds of a round of the balancer. `None`: nothing moves between shards by load.
+    pub balance_interval_ms: Option<u64>,
     /// `None`: io_uring if the host allows it, or else epoll.
     pub backend: Option<Backend>,
     /// Applies to each directory.
@@ -233,6 +235,8 @@ pub struct ShardSettings {
     pub listeners: Vec<usize>,
     /// Microseconds that it may poll before it sleeps.
     pub poll_us: u32,
+    /// As [`Settings::balance_interval_ms`].
+    pub balance_interval_ms: Option<u64>,
     /// Its budgets.
     pub memory: ShardMemory,
 }

@@ -4,8 +4,12 @@
 
 pub mod affinity;
 mod assignment;
+pub mod connections;
+pub mod load;
+pub mod meter;
 mod owners;
 mod pinning;
+pub mod planner;
 mod shard_map;
 
 use std::collections::BTreeMap;

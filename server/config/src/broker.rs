@@ -61,6 +61,8 @@ pub struct Config {
     pub recycles_segments: bool,
     /// Bytes of zeroed segment files that a shard may write ahead.
     pub prewritten_bytes: u64,
+    /// Milliseconds of a round of the shards' balancer, unless that is off.
+    pub balance_interval_ms: Option<u64>,
     /// Ids of directories whose records are given up.
     pub lost_dirs: Vec<[u8; 16]>,
     /// Bytes a second that all cores copy between directories at most; `None` is no bound.
@@ -300,6 +302,7 @@ impl Config {
             cordoned_dirs: cordon::of(s).unwrap_or_default(),
             recycles_segments: s.bool("log.segment.recycle"),
             prewritten_bytes: s.count("log.segment.prewrite.bytes"),
+            balance_interval_ms: balance_interval_ms(s),
             lost_dirs: s.list("lost.log.dirs").iter().filter_map(|text| form::id(text)).collect(),
             move_bytes_per_second: (move_rate < i64::MAX).then_some(move_rate.unsigned_abs()),
             cores: cores(s.text("cores")),
@@ -384,6 +387,10 @@ fn connections(settings: &Settings, memory: Memory) -> Connections {
         request_max_bytes: u32::try_from(largest).unwrap_or(u32::MAX),
         skipped_max_bytes: u32::try_from(request_max_bytes(settings)).unwrap_or(u32::MAX),
     }
+}
+
+fn balance_interval_ms(settings: &Settings) -> Option<u64> {
+    settings.bool("shards.balance.enable").then(|| settings.count("shards.balance.interval.ms"))
 }
 
 fn cores(text: &str) -> Cores {

@@ -14,6 +14,7 @@ use corelog_core::io::handover::{Delay, PinNotice};
 use corelog_core::io::verify::DamageNotice;
 use corelog_core::log::{Expired, Lack};
 use corelog_core::metadata::Image;
+use corelog_core::placement::load::Plan;
 use corelog_drive::{LogDirectory, LogRate, ShardHandle};
 
 use super::refusal::Refusal;
@@ -117,7 +118,18 @@ fn words(names: &Names<'_>, notice: &Notice) -> (Severity, Refusal) {
         Notice::Cluster(notice) => cluster_notice::words(names.image, notice),
         Notice::ShareLoss(loss) => crate::share_loss_notice::words(names.image, loss),
         Notice::Rebalanced(group, rebalance) => rebalanced(group, rebalance),
+        Notice::Balanced(plan) => (Severity::Info, balanced(plan)),
     }
+}
+
+fn balanced(plan: &Plan) -> Refusal {
+    let ((logs, connections), shard) = (plan.counts(), plan.busiest.0);
+    let found = format!(
+        "balancing the shards: shard {shard} has {}% of the mean load; partitions to move: {logs}, \
+         connections: {connections}",
+        plan.percent_of_mean
+    );
+    Refusal::new(found, "nothing to do; `shards.balance.enable=false` turns this off")
 }
 
 fn rebalanced(group: &GroupId, rebalance: &Rebalance) -> (Severity, Refusal) {

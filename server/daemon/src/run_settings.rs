@@ -98,6 +98,7 @@ fn with(config: &Config, cores: Vec<usize>, listen: Vec<SocketAddr>) -> Settings
         unscaled_journal_bytes: config.journal.unscaled_file_bytes,
         recycles_segments: config.recycles_segments,
         prewritten_bytes: config.prewritten_bytes,
+        balance_interval_ms: config.balance_interval_ms,
         backend: backend(config),
         direct_io: direct_io(config),
         lost_dirs: config.lost_dirs.clone(),

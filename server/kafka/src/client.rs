@@ -143,7 +143,7 @@ impl Client {
     /// Counts the records written to or read from a partition, for the choice of its shard.
     pub(crate) fn count_traffic(&self, shard: &ShardHandle, partition: TopicPartition, bytes: u32) {
         if let Some(affinity) = &mut *self.affinity.borrow_mut() {
-            affinity.count_traffic(shard.shard(), shard.owner_of(partition), bytes);
+            affinity.count_traffic(shard.shard(), (partition, shard.owner_of(partition)), bytes);
         }
     }
 

@@ -105,6 +105,8 @@ pub(super) struct Totals {
     pub(super) committed_truncations: u64,
     pub(super) repairs: u64,
     pub(super) skips: u64,
+    pub(super) balanced_logs: u64,
+    pub(super) balanced_connections: u64,
     /// Bytes of batches in responses to followers.
     pub(super) replicated_bytes: u64,
     pub(super) isr_shrinks: u64,

@@ -266,7 +266,7 @@ impl World {
             }
             Notice::Rebalanced(..) | Notice::Expired(_) | Notice::MoreExpired { .. } => true,
             Notice::LimitReached(..) | Notice::Pin(_) | Notice::Remote(..) => true,
-            Notice::Discarded(..) => true,
+            Notice::Discarded(..) | Notice::Balanced(_) => true,
             Notice::Moved(partition, _) => {
                 self.moves += 1;
                 self.model.was_moving(*partition, self.model.wall)

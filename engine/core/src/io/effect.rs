@@ -33,6 +33,7 @@ use crate::limits::Limit;
 use crate::log::{Allocation, Expired, FileLease, KeptRecords, Lack, Outline, Pages};
 use crate::metadata::Image;
 use crate::placement::Owners;
+use crate::placement::load::{ConnectionId, Plan};
 
 /// What one turn wants done. Reused between turns: the driver drains the vectors.
 ///
@@ -63,6 +64,8 @@ pub struct Effects {
     pub messages: Vec<(ShardId, Message)>,
     /// To connections of this shard. Not reported done.
     pub replies: Vec<(Ticket, Reply)>,
+    /// Connections of this shard that are to move to another. Not reported done.
+    pub handoffs: Vec<(ConnectionId, ShardId)>,
     /// To the operator. Not reported done.
     pub notices: Vec<Notice>,
     /// The metadata that this shard now goes by. Not reported done.
@@ -321,6 +324,8 @@ pub enum Notice {
     Repair(TopicPartition, RepairNotice),
     /// Something has happened to the objects of a partition.
     Remote(TopicPartition, RemoteNotice),
+    /// The balancer has ordered logs or connections to other shards.
+    Balanced(Plan),
     /// A group has rebalanced.
     Rebalanced(GroupId, Box<Rebalance>),
     /// Something has happened to a broker in a cluster.

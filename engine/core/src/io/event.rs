@@ -15,6 +15,7 @@ use crate::io::peer::{PeerFailure, PeerResponse};
 use crate::io::request::Request;
 use crate::log::spares::SpareOffer;
 use crate::log::{LogConfig, LogImage, ManifestEntry};
+use crate::placement::connections::Usage;
 use crate::position::LogVersion;
 use crate::remote::store::StoreResult;
 
@@ -43,6 +44,8 @@ pub enum Event {
     /// Bytes of memory that the shard may take for slabs beside those that it has; if negative, it
     /// is to give back so many.
     MemoryFree(i64),
+    /// A round of the balancer has begun. A shard that sleeps through a round does not get this.
+    Usage(Box<Usage>),
     /// A zeroed file is ready for a log whose segment's file grows.
     Spare(SpareOffer),
     /// A segment has got the file of a deleted one, whose records follow its own until it closes.

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use crate::group::request as group;
 use crate::group::request::GroupError;
 use crate::id::{BrokerEpoch, CallId, Offset, ShardId, TopicId, TopicPartition};
+use crate::io::balance::BalanceMessage;
 use crate::io::disk::Intake;
 use crate::io::download::DownloadMessage;
 use crate::io::handover::HandoverMessage;
@@ -80,6 +81,8 @@ pub enum Message {
     MoveDone(Result<(), String>),
     /// About logs that pass between the shards of a directory.
     Handover(HandoverMessage),
+    /// About the loads of the shards.
+    Balance(BalanceMessage),
     /// About the key buffer and the rates of compaction and moves (to shard 0).
     ToLender(ToLender),
     /// The same from shard 0.

@@ -3,6 +3,7 @@
 
 mod acks;
 mod append_error;
+pub mod balance;
 pub(crate) mod context;
 pub mod dead_letters;
 pub mod disk;

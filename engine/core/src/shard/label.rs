@@ -56,6 +56,7 @@ impl Shard {
             Event::DiskFree(_) => Label::of("the disk's free space"),
             Event::Spare(_) | Event::Recycled(_) => Label::of("a spare file"),
             Event::MemoryFree(_) => Label::of("the machine's free memory"),
+            Event::Usage(_) => Label::of("the shard's load"),
             Event::Tick => Label::of(self.due()),
             Event::Leave(_) | Event::Stop(_) => Label::of("a stop"),
         }
@@ -167,6 +168,7 @@ impl Message {
             Message::Disk(_) => Label::of("another shard's room on the disk"),
             Message::FollowerThrottle(_) => Label::of("the followers' throttle"),
             Message::Uploaded(_) => Label::of("the copy rate"),
+            Message::Balance(_) => Label::of("the balance of the shards"),
             Message::Weigh => Label::of("the largest topics"),
             Message::Weighed(_) => Label::of("another shard's largest topics"),
             Message::Command(..) => Label::of("a command to the metadata"),

@@ -8,7 +8,7 @@ use crate::io::download::DownloadMessage::{Deferred, Spent};
 use crate::io::message::{Answer, Message, OwnerCall};
 use crate::metadata::{Command, Delta};
 use crate::placement::DefaultOwners;
-use crate::shard::{Shard, disk_reports};
+use crate::shard::{Shard, balance, disk_reports};
 
 impl Shard {
     pub(super) fn on_message(&mut self, from: ShardId, message: Message, cx: &mut Context<'_>) {
@@ -33,6 +33,7 @@ impl Shard {
             Message::FollowerPresent(id) => self.partitions.on_follower_present(id, cx),
             Message::Download(Deferred(id)) => self.home.on_deferred(from, id, cx),
             Message::Download(Spent(bytes)) => self.partitions.on_download_spent(bytes, cx),
+            Message::Balance(it) => balance::on_message(self.planner.as_mut(), from, it, cx),
             Message::Pressure(pressure) => self.full_shards.on_pressure(from, pressure),
             Message::Disk(intake) => self.on_intake(from, intake, cx),
             Message::Uploaded(bytes) => self.tierer.on_uploaded(bytes, cx.now.instant),
@@ -64,9 +65,8 @@ impl Shard {
                 self.share_states.on_request(asker, to, call.request, &mut self.partitions, cx);
             }
             Message::Transaction(id, call) => {
-                let (to, request) = ((call.partition, call.image), call.request);
-                let call = OwnerCall { from, id };
-                self.transactions.on_request(call, to, request, &mut self.partitions, cx);
+                let (to, asker) = ((call.partition, call.image), OwnerCall { from, id });
+                self.transactions.on_request(asker, to, call.request, &mut self.partitions, cx);
             }
         }
     }

@@ -7,6 +7,7 @@
 //! the [`Publisher`]. They talk in messages, which are queued even within one shard.
 
 mod apply;
+mod balance;
 mod changes;
 mod disk_reports;
 mod findings;
@@ -47,6 +48,7 @@ use crate::lanes::Lanes;
 use crate::lifecycle::{Lifecycle, Watch};
 use crate::observer::Observer;
 use crate::partition::Partitions;
+use crate::placement::planner::Planner;
 use crate::publisher::Publisher;
 use crate::repair::Repairs;
 use crate::scrub::Scrubber;
@@ -83,6 +85,8 @@ pub struct Shard {
     controller: Option<ActiveController>,
     /// On shard 0.
     publisher: Option<Publisher>,
+    /// On shard 0.
+    planner: Option<Planner>,
     lanes: Lanes,
     repairs: Repairs,
     /// On shard 0 of a broker in a cluster, as are the next two.
@@ -141,6 +145,7 @@ impl Shard {
             tierer: Tierer::new(setup.limits.remote),
             controller,
             publisher,
+            planner: (setup.id == ShardId(0)).then(|| Planner::new(shards)),
             lanes,
             observer,
             channel,
@@ -216,6 +221,7 @@ impl Shard {
             Event::Stored(..) => {}
             Event::DiskFree(bytes) => shard.partitions.storage_mut().on_disk_free(bytes, cx),
             Event::MemoryFree(bytes) => shard.partitions.storage_mut().on_memory_free(bytes),
+            Event::Usage(usage) => balance::report(*usage, &mut shard.partitions, cx),
             Event::Spare(offer) => {
                 if let Some(slot) = shard.partitions.slot(offer.segment.partition) {
                     shard.partitions.storage_mut().offer_spare(slot, offer);

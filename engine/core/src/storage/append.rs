@@ -10,6 +10,7 @@ use crate::io::precondition::Precondition;
 use crate::io::request::{Append, AppendError, Appended, MirrorRefusal};
 use crate::limits::largest_batch;
 use crate::log::{CopiedBatch, CopyBatch, Log, Offsets, PreparedAppend, ReadError};
+use crate::placement::meter::append_weight;
 use crate::producer::{Verdict, Verification};
 use crate::record::batch::crc_matches;
 use crate::storage::coalescing::Candidate;
@@ -367,6 +368,7 @@ impl Storage {
         self.memory.appended(stored.share, append.batch.len() as u64, grown);
         self.turnover.note(slot, log);
         stored.traffic.count_append(append.batch.len() as u64);
+        self.meter.count(&mut stored.mark, slot, (), append_weight(append.batch.len() as u64));
         self.has_more(slot, cx.now);
         let throttle_ms = self.cleaner.appended(slot, append, cx);
         Ok(Appending { end, answer: Appended { base, append_time, log_start, throttle_ms } })

@@ -1,10 +1,11 @@
 //! A log with what its shard knows of it, for whoever asks.
 
-use crate::id::Now;
+use crate::id::{Now, TopicPartition};
 use crate::io::event::Health;
 use crate::io::request::{Described, Reply, Surveyed};
 use crate::io::role::{ReplicaCounts, Role};
 use crate::log::{Log, ReadError};
+use crate::placement::meter::read_weight;
 use crate::storage::{LogSlot, Storage};
 
 /// Logs of one step of a survey: half a millisecond.
@@ -43,11 +44,30 @@ impl Storage {
         Reply::Survey(logs, rest.next().map(|(slot, _)| slot.0))
     }
 
-    /// Counts a read of so many bytes for the survey.
+    /// Counts a read of so many bytes for the survey and the balancer.
     pub(crate) fn count_read(&mut self, slot: LogSlot, bytes: u64) {
         if let Some(stored) = self.logs.get_mut(&slot) {
             stored.traffic.count_read(bytes);
+            self.meter.count(&mut stored.mark, slot, (), read_weight(bytes));
         }
+    }
+
+    /// Counts work that would move with a log.
+    pub(crate) fn count_work(&mut self, slot: LogSlot, weight: u64) {
+        if let Some(stored) = self.logs.get_mut(&slot) {
+            self.meter.count(&mut stored.mark, slot, (), weight);
+        }
+    }
+
+    /// The weight of all work since the last call, and those of the `most` heaviest logs that could
+    /// be handed over.
+    pub(crate) fn take_work(&mut self, most: usize) -> (u64, Vec<(TopicPartition, u64)>) {
+        let (total, heaviest) = self.meter.take(most);
+        let movable = heaviest.into_iter().filter_map(|one| {
+            let partition = self.log(one.key).ok()?.partition();
+            self.log_delay(one.key).is_none().then_some((partition, one.weight))
+        });
+        (total, movable.collect())
     }
 
     /// Describes a log as it is now.

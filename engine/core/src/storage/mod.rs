@@ -89,6 +89,7 @@ use crate::io::traffic::LogTraffic;
 use crate::journal::commit::Seq;
 use crate::log::{CopiedBatch, Log, LogConfig, ReadError};
 use crate::map::Map;
+use crate::placement::meter::{Mark, Meter};
 use crate::position::LogVersion;
 use cleaner::Cleaner;
 use coalescing::Coalescer;
@@ -169,6 +170,7 @@ struct Stored {
     /// The number of changes to the pins at its last append.
     repins: u32,
     traffic: LogTraffic,
+    mark: Mark,
 }
 
 /// Where what a failed segment would not take is.
@@ -225,6 +227,8 @@ pub(crate) struct Storage {
     unrescued: BTreeSet<LogSlot>,
     indexes: Indexes,
     suspects: Suspects,
+    /// The work for each log, for the balancer.
+    meter: Meter<LogSlot, ()>,
     deleted_files: DeletedFiles,
     erasure: Erasure,
     turnover: Turnover,
@@ -269,6 +273,7 @@ impl Storage {
             unrescued: BTreeSet::new(),
             indexes: Indexes::default(),
             suspects: Suspects::default(),
+            meter: Meter::default(),
             deleted_files: DeletedFiles::default(),
             erasure: Erasure::new(setup),
             turnover: Turnover::new(&setup.limits),
@@ -316,6 +321,7 @@ impl Storage {
             queued: Queued::No,
             evictable: None,
             aged: None,
+            mark: Mark::default(),
             traffic: LogTraffic::default(),
             is_received: false,
             repins: 0,

@@ -48,6 +48,7 @@ impl Settings {
                     .clone()
                     .unwrap_or_else(|| (0..self.listen.len()).collect()),
                 poll_us: own.poll_us,
+                balance_interval_ms: self.balance_interval_ms,
                 memory: own.memory.unwrap_or_else(|| self.default_memory()),
             }
         };

@@ -89,6 +89,9 @@ impl<S: Service> EffectHandler<S> {
             self.service.published();
         }
         effects.replies.drain(..).for_each(|(ticket, reply)| self.state.reply(ticket, reply));
+        for (connection, to) in effects.handoffs.drain(..) {
+            self.state.connection_loads.borrow_mut().order(connection, to);
+        }
         effects.notices.drain(..).for_each(|notice| self.service.notice(&notice));
         Ok(())
     }

@@ -197,8 +197,9 @@ impl ShardHandle {
             ShardView { accepts: is_open && listeners.contains(&listener), is_reserved, load }
         };
         let shards = Shards { home: self.shard(), count: self.shards(), view };
-        let handoff = affinity.decide(now, &shards).filter(|handoff| loads.admit(*handoff, now))?;
-        affinity.moved(now, handoff.reason);
+        let order = self.0.connection_loads.borrow_mut().count(affinity, listener);
+        let handoff = affinity.decide(now, &shards, order).filter(|one| loads.admit(*one, now))?;
+        affinity.moved(now, shards.home, handoff);
         Some(handoff.to)
     }
 

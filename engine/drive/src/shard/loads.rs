@@ -54,6 +54,11 @@ impl Loads {
         self.entry(self.own).is_open.store(is_open, Relaxed);
     }
 
+    /// Whether this shard has started, and is not stopping.
+    pub(crate) fn is_open(&self) -> bool {
+        self.entry(self.own).is_open.load(Relaxed)
+    }
+
     /// Whether [`publish`](Self::publish) is due.
     pub(crate) fn is_due(&self, now: Instant) -> bool {
         self.all.len() > 1 && now.ms_since(self.measured.get().0) >= INTERVAL_MS
@@ -84,7 +89,7 @@ impl Loads {
         let (shard, pause_ms) = match handoff.reason {
             Reason::Follow => (handoff.to, ARRIVAL_MS),
             Reason::Shed => (self.own, INTERVAL_MS),
-            Reason::Vacate => return true,
+            Reason::Vacate | Reason::Balance => return true,
         };
         let slot = &self.entry(shard).next_move_us;
         let due = slot.load(Relaxed);

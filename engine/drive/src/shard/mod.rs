@@ -8,6 +8,7 @@ pub(crate) mod outbox;
 mod records;
 pub(crate) mod replies;
 mod retired;
+mod rounds;
 pub(crate) mod shutdown;
 pub(crate) mod start;
 pub(crate) mod state;

@@ -302,6 +302,7 @@ fn shard_state(
         mailbox: context.mailboxes[usize::from(setup.id.0)].clone(),
         placement: setup.placement().with(context.image.clone()),
         loads: Loads::new(context.loads.clone(), setup.id),
+        balance_interval_ms: context.shard(setup.id).balance_interval_ms,
         budgets: budgets.clone(),
         bulks,
         spares: helpers.files.spares.clone(),

@@ -13,6 +13,7 @@ use corelog_core::io::message::Pressure;
 use corelog_core::io::request::Reply;
 use corelog_core::metadata::Image;
 use corelog_core::placement::Placement;
+use corelog_core::placement::connections::ConnectionLoads;
 use corelog_os::process::thread_cpu_time;
 
 use crate::clock::Clock;
@@ -23,6 +24,7 @@ use crate::runtime::timers::Timers;
 use crate::shard::loads::Loads;
 use crate::shard::replies::Replies;
 use crate::shard::retired::Retired;
+use crate::shard::rounds::Rounds;
 use crate::storage::identity::Identity;
 use crate::storage::spares::Spares;
 use crate::threads::authentication::AuthThreads;
@@ -45,6 +47,8 @@ pub(crate) struct ShardState {
     /// On shard 0, for all shards.
     retired: Option<RefCell<Retired>>,
     pub(super) loads: Loads,
+    rounds: RefCell<Rounds>,
+    pub(super) connection_loads: RefCell<ConnectionLoads>,
     pub(super) pressure: Cell<Pressure>,
     pub(super) waiting_for_disk: RefCell<Vec<Waker>>,
     /// Microseconds spent polling before sleeps.
@@ -69,6 +73,7 @@ pub(crate) struct ShardStateSetup {
     pub(crate) mailbox: Arc<Mailbox>,
     pub(crate) placement: Placement,
     pub(crate) loads: Loads,
+    pub(crate) balance_interval_ms: Option<u64>,
     pub(crate) budgets: Budgets,
     pub(crate) work: WorkThread,
     pub(crate) bulks: Arc<[BulkThread]>,
@@ -106,6 +111,8 @@ impl ShardState {
             placement: RefCell::new(placement.with(own_copy(placement.image()))),
             retired: (id == ShardId(0)).then(|| Retired::new(placement.image().clone()).into()),
             loads: setup.loads,
+            rounds: Rounds::new(setup.balance_interval_ms.filter(|_| shards > 1)).into(),
+            connection_loads: ConnectionLoads::new(id).into(),
             pressure: Cell::new(Pressure::Open),
             waiting_for_disk: RefCell::default(),
             polled_us: Cell::new(0),
@@ -162,15 +169,25 @@ impl ShardState {
         unused.into_iter().filter(|all| !all.is_empty()).for_each(|all| self.work.free(all));
     }
 
-    /// Tells the other shards how busy this one is, if that is due.
+    /// Tells the other shards and the balancer how busy this one is, if that is due.
     pub(crate) fn publish_load(&self, now: Instant) {
         if self.loads.is_due(now) {
-            let busy =
-                thread_cpu_time().saturating_sub(Duration::from_micros(self.polled_us.get()));
             let Budgets { frames, work, records, .. } = &self.budgets;
             let lacks_memory = frames.is_short() || work.is_short() || records.is_short();
-            self.loads.publish(now, busy, lacks_memory);
+            self.loads.publish(now, self.busy_time(), lacks_memory);
         }
+        if self.rounds.borrow().is_due(now) && self.loads.is_open() {
+            let (round, load) = self.rounds.borrow_mut().begin(now, self.busy_time());
+            let (accepts, _) = self.loads.of(self.id, now);
+            let listeners = &self.identity.shards[usize::from(self.id.0)].listeners;
+            let listeners = if accepts { listeners.clone() } else { Vec::new() };
+            let usage = self.connection_loads.borrow_mut().end_round(round, load, listeners);
+            self.push(Event::Usage(Box::new(usage)));
+        }
+    }
+
+    fn busy_time(&self) -> Duration {
+        thread_cpu_time().saturating_sub(Duration::from_micros(self.polled_us.get()))
     }
 
     pub(crate) fn set_pressure(&self, pressure: Pressure) {

@@ -49,6 +49,7 @@ pub(crate) fn settings(dir: &Path, shards: usize) -> Settings {
         },
         recycles_segments: true,
         prewritten_bytes: 0,
+        balance_interval_ms: None,
         backend: None,
         direct_io: DirectIo::Required,
         request_bytes: 32 << 20,

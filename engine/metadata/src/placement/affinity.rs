@@ -8,10 +8,15 @@ mod tests;
 
 use std::mem;
 
-use crate::id::{Instant, ShardId};
+use crate::id::{Instant, ShardId, TopicPartition};
+use crate::placement::load::{ConnectionId, Tie};
+use crate::placement::meter::{Mark, REQUEST_WEIGHT, transfer_weight};
 
 /// Requests between two decisions. Each window is a multiple.
 const STEP: u32 = 8;
+
+/// A decision is also due after work of this weight, so that few large requests count in time.
+const STEP_WEIGHT: u64 = 100_000;
 
 /// Requests of a window. It doubles each time the connection follows its traffic, so a producer
 /// that keeps switching partitions soon counts as evenly spread.
@@ -71,6 +76,8 @@ pub enum Reason {
     Shed,
     /// Away from a core that is reserved for topics that it does not use.
     Vacate,
+    /// Where the balancer has ordered it.
+    Balance,
 }
 
 /// A move that a connection should make.
@@ -92,6 +99,26 @@ struct Window {
     candidate: Option<(ShardId, u64)>,
     /// The leader of this window's vote, and its margin.
     leader: Option<(ShardId, u64)>,
+    /// The same of a vote among the partitions.
+    partition: Option<(TopicPartition, u64)>,
+}
+
+/// The leader of a majority vote and its margin, after one more vote.
+fn vote<T: PartialEq>(before: Option<(T, u64)>, choice: T, weight: u64) -> (T, u64) {
+    match before {
+        Some((leader, margin)) if leader == choice => (leader, margin + weight),
+        Some((leader, margin)) if margin >= weight => (leader, margin - weight),
+        Some((_, margin)) => (choice, weight - margin),
+        None => (choice, weight),
+    }
+}
+
+/// A connection's work that the balancer has yet to count.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Work {
+    pub(super) id: Option<ConnectionId>,
+    pub(super) mark: Mark,
+    pub(super) weight: u64,
 }
 
 impl Window {
@@ -117,6 +144,15 @@ pub struct Affinity {
     held_until: Instant,
     /// Chooses among equally loaded shards.
     seed: u16,
+    /// By the previous window, and the moves since.
+    tie: Tie,
+    /// The partition that had most of the previous window's traffic.
+    anchor: Option<TopicPartition>,
+    /// The new owner of that partition, if the home was its owner.
+    anchor_at: Option<ShardId>,
+    /// The shard that the balancer has taken it from. It does not follow its traffic there.
+    parted_from: Option<ShardId>,
+    work: Work,
 }
 
 impl Affinity {
@@ -130,11 +166,25 @@ impl Affinity {
             had_home_traffic: false,
             held_until: Instant(0),
             seed,
+            tie: Tie::Loose,
+            anchor: None,
+            anchor_at: None,
+            parted_from: None,
+            work: Work::default(),
         }
     }
 
-    /// Counts the records that were written to or read from one partition of `owner`.
-    pub fn count_traffic(&mut self, home: ShardId, owner: ShardId, bytes: u32) {
+    /// Counts the records that were written to or read from a partition of `owner`.
+    pub fn count_traffic(
+        &mut self,
+        home: ShardId,
+        (partition, owner): (TopicPartition, ShardId),
+        bytes: u32,
+    ) {
+        self.work.weight += transfer_weight(bytes.into());
+        if self.tie == Tie::Home(Some(partition)) {
+            self.anchor_at = (owner != home).then_some(owner);
+        }
         let (window, weight) = (&mut self.window, PARTITION_WEIGHT + u64::from(bytes));
         window.total += weight;
         if owner == home {
@@ -143,33 +193,54 @@ impl Affinity {
         if let Some((_, sum)) = window.candidate.as_mut().filter(|(shard, _)| *shard == owner) {
             *sum += weight;
         }
-        window.leader = Some(match window.leader {
-            Some((leader, margin)) if leader == owner => (leader, margin + weight),
-            Some((leader, margin)) if margin >= weight => (leader, margin - weight),
-            Some((_, margin)) => (owner, weight - margin),
-            None => (owner, weight),
-        });
+        window.leader = Some(vote(window.leader, owner, weight));
+        window.partition = Some(vote(window.partition, partition, weight));
     }
 
     /// Counts a request of any kind. Returns whether [`decide`](Self::decide) is due.
     pub fn count_request(&mut self) -> bool {
         self.window.requests += 1;
+        self.work.weight += REQUEST_WEIGHT;
         self.window.requests.is_multiple_of(STEP)
+            || self.work.weight >= STEP_WEIGHT
+            || self.anchor_at.is_some()
     }
 
-    /// The move to make now, if any. One that is not made is proposed again later.
+    pub(super) fn tie(&self) -> Tie {
+        self.tie
+    }
+
+    pub(super) fn work(&mut self) -> &mut Work {
+        &mut self.work
+    }
+
+    /// The move to make now, if any. One that is not made is proposed again later, unless it is the
+    /// balancer's `order`.
     pub fn decide(
         &mut self,
         now: Instant,
         shards: &Shards<impl Fn(ShardId) -> ShardView>,
+        order: Option<ShardId>,
     ) -> Option<Handoff> {
+        let accepts = |to: &ShardId| *to != shards.home && (shards.view)(*to).accepts;
+        // The balancer has counted on its going with the log, however busy the new owner is.
+        self.anchor_at = self.anchor_at.filter(accepts);
+        if let Some(to) = self.anchor_at {
+            return Some(Handoff { to, reason: Reason::Follow });
+        }
+        if let Some(to) = order.filter(|to| accepts(to) && !(shards.view)(*to).is_reserved) {
+            return Some(Handoff { to, reason: Reason::Balance });
+        }
         let ended = (self.window.requests >= self.window_len).then(|| self.end_window(now));
         let followed = ended.filter(|_| now >= self.held_until).and_then(|w| follow(&w, shards));
-        if let Some(to) = followed {
+        let is_barred = |to| self.parted_from == Some(to) && !(shards.view)(to).is_reserved;
+        if let Some(to) = followed.filter(|to| !is_barred(*to)) {
             return Some(Handoff { to, reason: Reason::Follow });
         }
         let home = (shards.view)(shards.home);
-        let reason = if home.is_reserved && !self.had_home_traffic && self.window.home == 0 {
+        let has_seen_enough = ended.is_some() || self.window.requests >= STEP;
+        let is_stranger = has_seen_enough && !self.had_home_traffic && self.window.home == 0;
+        let reason = if home.is_reserved && is_stranger {
             Reason::Vacate
         } else if ended.is_some_and(|window| sheds(&window, home, shards)) {
             Reason::Shed
@@ -179,16 +250,26 @@ impl Affinity {
         Some(Handoff { to: self.least_loaded(shards)?, reason })
     }
 
-    /// Notes that the connection moves.
-    pub fn moved(&mut self, now: Instant, reason: Reason) {
+    /// Notes that the connection moves away from `home`.
+    pub fn moved(&mut self, now: Instant, home: ShardId, Handoff { to, reason }: Handoff) {
         self.window = Window::default();
         self.had_home_traffic = reason == Reason::Follow;
+        let goes_with_log = self.anchor_at.take().is_some();
+        (self.tie, self.parted_from) = match (reason, self.tie) {
+            (Reason::Follow, _) => (Tie::Home(self.anchor), None),
+            (Reason::Shed | Reason::Vacate, _) => (Tie::Loose, None),
+            (Reason::Balance, Tie::Parted(owner)) if owner == to => (Tie::Home(self.anchor), None),
+            (Reason::Balance, Tie::Parted(owner)) => (self.tie, Some(owner)),
+            (Reason::Balance, Tie::Home(_)) => (Tie::Parted(home), Some(home)),
+            // Its traffic may be on the verge of drawing it back.
+            (Reason::Balance, Tie::Loose) => (Tie::Loose, Some(home)),
+        };
         match reason {
-            Reason::Follow => {
+            Reason::Follow if !goes_with_log => {
                 (self.window_len, self.resized) = (MAX_WINDOW.min(2 * self.window_len), now);
             }
             Reason::Shed => self.held_until = now.plus_ms(CALM_MS),
-            Reason::Vacate => {}
+            Reason::Follow | Reason::Vacate | Reason::Balance => {}
         }
     }
 
@@ -196,6 +277,18 @@ impl Affinity {
         let candidate = self.window.leader.map(|(leader, _)| (leader, 0));
         let ended = mem::replace(&mut self.window, Window { candidate, ..Window::default() });
         self.had_home_traffic = ended.home > 0;
+        let anchor = ended.partition.filter(|(_, margin)| ended.is_most(*margin));
+        self.anchor = anchor.map(|(partition, _)| partition);
+        if let Some((shard, weight)) = ended.candidate {
+            self.parted_from.take_if(|from| *from != shard || weight < ended.total / 2);
+        }
+        self.tie = match self.parted_from {
+            _ if ended.is_most(ended.home) => Tie::Home(self.anchor),
+            Some(owner) if ended.candidate.is_some() || self.tie == Tie::Parted(owner) => {
+                Tie::Parted(owner)
+            }
+            _ => Tie::Loose,
+        };
         if now.ms_since(self.resized) >= CALM_MS {
             (self.window_len, self.resized) = (MIN_WINDOW.max(self.window_len / 2), now);
         }

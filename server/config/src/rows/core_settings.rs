@@ -32,6 +32,14 @@ pub(crate) const SHARDS: &[Setting] = &[
          without O_DIRECT is written through the page cache; with `never`, every directory is. \
          That is slower, and keeps every sync.",
     ),
+    row("shards.balance.enable", Kind::Bool).default("true").doc(
+        "Whether partitions and connections move from a core that stays busier than the others to \
+         those with less load. Clients do not notice a move.",
+    ),
+    row("shards.balance.interval.ms", int(100, 600_000).of(Unit::Millis)).default("3s").doc(
+        "How often the loads of the cores are compared. A core must be too busy three times in a \
+         row before anything moves.",
+    ),
     row("shards.per.core", int(1, 128).of(Unit::Count)).default("1").doc(
         "The shards on each core, to test many shards on few cores. Each has the memory and the \
          journal of a core.",

@@ -94,6 +94,12 @@ pub(super) const FAMILIES: &[Family] = &[
     counter("corelog_connection_handoffs_total", &["shard"])
         .help("Connections that the shard has taken over from another shard.")
         .of(|s, out| out.shards(s, |shard| shard.totals.adopted)),
+    counter("corelog_balance_partition_moves_total", &[])
+        .help("Replicas that were ordered to another shard to even out the load.")
+        .of(|s, out| out.sum(s, |shard| shard.totals.balanced_logs)),
+    counter("corelog_balance_connection_moves_total", &[])
+        .help("The same of connections, without those that follow a replica.")
+        .of(|s, out| out.sum(s, |shard| shard.totals.balanced_connections)),
     counter("corelog_shard_cpu_seconds_total", &["shard"])
         .help("Processor time of the shard's thread, without its helper threads.")
         .of(|s, out| out.shards(s, |shard| shard.usage.cpu_time.as_secs_f64())),

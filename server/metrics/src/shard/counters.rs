@@ -38,6 +38,11 @@ impl ShardCounters {
             Notice::DiskFull(_) => totals.full_directory = Some(self.shard.directory().0.into()),
             Notice::DiskFreed { .. } => totals.full_directory = None,
             Notice::Rebalanced(..) => totals.rebalances += 1,
+            Notice::Balanced(plan) => {
+                let (logs, connections) = plan.counts();
+                totals.balanced_logs += logs;
+                totals.balanced_connections += connections;
+            }
             Notice::Damaged(..) => totals.damaged_batches += 1,
             Notice::Cluster(ClusterNotice::Lane(LaneNotice::Kept(..))) => {
                 totals.committed_truncations += 1

@@ -396,6 +396,7 @@ impl Node {
             Event::MemoryFree(bytes) => ("memory", [shard, bytes.unsigned_abs()]),
             Event::Spare(offer) => ("offer", [shard, offer.len]),
             Event::Recycled(segment) => ("recycled", [shard, segment.base.0.unsigned_abs()]),
+            Event::Usage(usage) => ("usage", [shard, usage.load]),
             Event::Tick => ("tick", [shard, 0]),
             Event::Leave(ticket) => ("leave", [shard, ticket.0]),
             Event::Stop(ticket) => ("stop", [shard, ticket.0]),

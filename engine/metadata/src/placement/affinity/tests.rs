@@ -1,7 +1,9 @@
 //! Connections with a pattern of traffic, on shards with fixed loads.
 
-use super::Reason::{Follow, Shed, Vacate};
+use super::Reason::{Balance, Follow, Shed, Vacate};
 use super::*;
+use crate::id::{PartitionIndex, TopicId};
+use crate::placement::connections::ConnectionLoads;
 
 const IDLE: ShardView = ShardView { accepts: true, is_reserved: false, load: 0 };
 const RESERVED: ShardView = ShardView { is_reserved: true, ..IDLE };
@@ -20,6 +22,10 @@ const fn loaded(load: u8) -> ShardView {
     ShardView { load, ..IDLE }
 }
 
+fn partition(index: u16) -> TopicPartition {
+    TopicPartition { topic: TopicId([9; 16]), index: PartitionIndex(index.into()) }
+}
+
 /// The moves of a connection that starts on shard 0 and sends a request each millisecond.
 fn moves(views: &[ShardView], requests: u32, traffic: Traffic) -> Vec<(u32, u16, Reason)> {
     let view = |shard: ShardId| views[usize::from(shard.0)];
@@ -27,13 +33,13 @@ fn moves(views: &[ShardView], requests: u32, traffic: Traffic) -> Vec<(u32, u16,
     let (mut affinity, mut moves) = (Affinity::new(0), Vec::new());
     for number in 0..requests {
         if let Some((owner, bytes)) = traffic(number) {
-            affinity.count_traffic(shards.home, ShardId(owner), bytes);
+            affinity.count_traffic(shards.home, (partition(owner), ShardId(owner)), bytes);
         }
         let now = Instant(0).plus_ms(number.into());
         if affinity.count_request()
-            && let Some(Handoff { to, reason }) = affinity.decide(now, &shards)
+            && let Some(Handoff { to, reason }) = affinity.decide(now, &shards, None)
         {
-            affinity.moved(now, reason);
+            affinity.moved(now, shards.home, Handoff { to, reason });
             moves.push((number + 1, to.0, reason));
             shards.home = to;
         }
@@ -103,13 +109,13 @@ fn a_busy_owner_lets_other_shards_decode() {
 fn a_shed_connection_does_not_return_at_once() {
     let shards = Shards { home: ShardId(1), count: 2, view: |_| IDLE };
     let mut affinity = Affinity::new(0);
-    affinity.moved(Instant(0), Shed);
+    affinity.moved(Instant(0), ShardId(0), Handoff { to: shards.home, reason: Shed });
     for (ms, expected) in [(0, None), (CALM_MS - 1, None), (CALM_MS, Some(ShardId(0)))] {
         for _ in 0..MIN_WINDOW {
-            affinity.count_traffic(shards.home, ShardId(0), LARGE);
+            affinity.count_traffic(shards.home, (partition(0), ShardId(0)), LARGE);
             affinity.count_request();
         }
-        let decided = affinity.decide(Instant(0).plus_ms(ms), &shards);
+        let decided = affinity.decide(Instant(0).plus_ms(ms), &shards, None);
         assert_eq!(decided.map(|handoff| handoff.to), expected, "{ms}");
     }
 }
@@ -137,4 +143,46 @@ fn connections_spread_over_equally_loaded_shards() {
         Shards { home: ShardId(0), count: 4, view: |id: ShardId| views[usize::from(id.0)] };
     let targets = [0, 1, 2].map(|seed| Affinity::new(seed).least_loaded(&shards));
     assert_eq!(targets, [1, 3, 1].map(|id| Some(ShardId(id))));
+}
+
+#[test]
+fn a_connection_goes_with_its_log_and_stays_where_the_balancer_puts_it() {
+    const LOG: Tie = Tie::Home(Some(TopicPartition { topic: TopicId([9; 16]), index: FIRST }));
+    const FIRST: PartitionIndex = PartitionIndex(0);
+    // The owner of its partition and an order; its moves in 1,000 requests, and then its tie.
+    let steps: [(&str, u16, Option<u16>, &Moves, Tie); 8] = [
+        ("at its owner", 0, None, &[], LOG),
+        ("the log moves to a busy shard", 1, None, &[(1, 1, Follow)], LOG),
+        ("and back", 0, None, &[(1, 0, Follow)], LOG),
+        ("an order to a closed shard", 0, Some(3), &[], LOG),
+        ("parted", 0, Some(2), &[(1, 2, Balance)], Tie::Parted(ShardId(0))),
+        ("passed on", 0, Some(1), &[(1, 1, Balance)], Tie::Parted(ShardId(0))),
+        ("returned", 0, Some(0), &[(1, 0, Balance)], LOG),
+        ("parted again", 0, Some(2), &[(1, 2, Balance)], Tie::Parted(ShardId(0))),
+    ];
+    let views = [IDLE, loaded(90), IDLE, CLOSED];
+    let view = |shard: ShardId| views[usize::from(shard.0)];
+    let mut shards = Shards { home: ShardId(0), count: 4, view };
+    let (mut affinity, mut loads) = (Affinity::new(0), ConnectionLoads::new(ShardId(0)));
+    loads.end_round(1, 0, Vec::new());
+    for (round, (name, owner, order, expected, tie)) in (2..).zip(steps) {
+        if let Some(to) = order {
+            loads.order(affinity.work.id.expect("it was counted"), ShardId(to));
+        }
+        let mut moves = Vec::new();
+        for number in 1..=1_000 {
+            affinity.count_traffic(shards.home, (partition(0), ShardId(owner)), SMALL);
+            let now = Instant(0).plus_ms(round * CALM_MS);
+            let order = affinity.count_request().then(|| loads.count(&mut affinity, 0));
+            if let Some(handoff) = order.and_then(|order| affinity.decide(now, &shards, order)) {
+                affinity.moved(now, shards.home, handoff);
+                moves.push((number, handoff.to.0, handoff.reason));
+                shards.home = handoff.to;
+            }
+        }
+        let usage = loads.end_round(round, 0, Vec::new());
+        assert_eq!((&moves[..], usage.connections[0].note.tie), (expected, tie), "{name}");
+        let requests = usage.weight / (REQUEST_WEIGHT + transfer_weight(SMALL.into()));
+        assert!(requests.abs_diff(1_000) < STEP.into(), "{name}: {requests}");
+    }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::thread;
+use std::time::{Duration, Instant};
 
 use corelog_core::id::{ProducerEpoch, ProducerId};
 use corelog_core::record::{BatchBuilder, Codec, NewRecord, Sequence};
@@ -24,7 +25,8 @@ const MAX_ROUNDS: usize = 40;
 
 /// Two shards, and a topic `t` whose partitions 0 and 1 have different owners.
 fn start(directory: &Directory, settings: &[&str]) -> Watched {
-    let watched = Watched::start(directory, &[&["shards.per.core=2"], settings].concat());
+    let own = ["shards.per.core=2", "shards.balance.enable=false"];
+    let watched = Watched::start(directory, &[&own, settings].concat());
     watched.ask("topic create t --partitions 2");
     watched
 }
@@ -48,15 +50,15 @@ struct Producer {
     connection: RawConnection,
     id: i64,
     /// The next sequence of each partition.
-    sequences: [i32; 2],
+    sequences: [i32; 3],
     /// The offsets of its acknowledged records, by partition.
-    offsets: [Vec<i64>; 2],
+    offsets: [Vec<i64>; 3],
 }
 
 impl Producer {
     fn new(watched: &Watched, id: i64) -> Producer {
         let connection = RawConnection::open(watched.broker.address());
-        Producer { connection, id, sequences: [0; 2], offsets: Default::default() }
+        Producer { connection, id, sequences: [0; 3], offsets: Default::default() }
     }
 
     fn request(&mut self, partition: usize) -> ProduceRequest {
@@ -205,4 +207,44 @@ fn other_connections_leave_the_core_of_a_pinned_topic() {
         }
         by_shard(&watched, "corelog_connections") == [16.0, 1.0]
     });
+}
+
+#[test]
+fn one_of_two_busy_partitions_moves_to_the_idle_shard_with_its_producer() {
+    let directory = Directory::new();
+    let settings = ["shards.per.core=2", "shards.balance.interval.ms=100"];
+    let watched = Watched::start(&directory, &settings);
+    // Two of three partitions have one owner.
+    let (mut owners, mut created) = (Vec::new(), [0.0; 2]);
+    for (verb, partitions) in [("create", 1), ("grow", 2), ("grow", 3)] {
+        watched.ask(&format!("topic {verb} t --partitions {partitions}"));
+        let before =
+            std::mem::replace(&mut created, by_shard(&watched, "corelog_shard_partitions"));
+        owners.push(created[0] > before[0]);
+    }
+    let busy = if owners[0] == owners[2] { [0, 2] } else { [1, 2] };
+    let mut producers = [1, 2].map(|id| Producer::new(&watched, id));
+    let deadline = Instant::now() + Duration::from_secs(100);
+    loop {
+        let before = by_shard(&watched, "corelog_produced_batches_total");
+        thread::scope(|scope| {
+            for (producer, partition) in producers.iter_mut().zip(busy) {
+                scope.spawn(move || producer.produce([partition; 4 * ROUND]));
+            }
+        });
+        let even = before.map(|count| count + 4.0 * ROUND as f64);
+        if by_shard(&watched, "corelog_shard_partitions") == [created[1], created[0]]
+            && by_shard(&watched, "corelog_produced_batches_total") == even
+        {
+            break;
+        }
+        assert!(Instant::now() < deadline, "never: each shard has a partition and its producer");
+    }
+    assert!(watched.scrape().value("corelog_balance_partition_moves_total") >= 1.0);
+    for (producer, partition) in producers.iter().zip(busy) {
+        let offsets = &producer.offsets[partition];
+        assert!(offsets.iter().copied().eq(0..offsets.len() as i64), "partition {partition}");
+    }
+    let (status, log) = watched.broker.terminate();
+    assert!(status.code() == Some(0) && log.contains("balancing the shards"), "{log}");
 }
