@@ -226,10 +226,11 @@ impl World {
         Ok(())
     }
 
-    /// A stop does not wait for an erasure, so its effects may end later.
+    /// A stop does not wait for an erasure, so its effects may end later. So may standing watches.
     fn await_effects(&mut self) -> Step<()> {
         let until = self.env.now + PATIENCE;
-        let is_busy = |node: &Node| node.hosts.iter().any(|host| host.shard.holdings().effects > 0);
+        let ends_later = |held: Holdings| held.effects + held.standing + held.watchers > 0;
+        let is_busy = |node: &Node| node.hosts.iter().any(|host| ends_later(host.shard.holdings()));
         while is_busy(&self.node) && self.env.now <= until {
             self.advance()?;
         }

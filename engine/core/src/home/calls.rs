@@ -64,6 +64,11 @@ impl Calls {
         id
     }
 
+    /// Gives the name of an earlier call, whose owner still watches, to these parts of a request.
+    pub(super) fn reopen(&mut self, id: CallId, ticket: Ticket, indexes: Vec<u32>) {
+        self.open.insert(id, OpenCall { ticket, indexes });
+    }
+
     pub(super) fn get(&self, id: CallId) -> Option<&OpenCall> {
         self.open.get(&id)
     }

@@ -1,7 +1,9 @@
-//! A fetch reads in rounds until there is enough or it is late. A round asks every owner;
-//! an owner that has too little watches its partitions and wakes the fetch for another round.
+//! A fetch reads in rounds until there is enough or it is late. An owner that has too little
+//! watches its partitions and wakes the fetch for another round. A round asks every owner, except
+//! other shards that had nothing and still watch ([`standing`](super::standing)).
 
 use crate::answers::Answers;
+use crate::home::standing::Idle;
 use crate::home::{Home, Join, by_owner};
 use crate::id::{CallId, Now, ShardId, Ticket};
 use crate::io::context::Context;
@@ -22,11 +24,13 @@ pub(super) struct FetchJoin {
 }
 
 /// An owner of some of the partitions.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 struct Asked {
     owner: ShardId,
     id: CallId,
     watch: Watch,
+    /// Its last answer, while no read is under way and it has not woken the fetch.
+    idle: Option<Idle>,
 }
 
 /// Whether an owner reads, or watches its partitions, for the fetch.
@@ -41,6 +45,29 @@ impl FetchJoin {
     fn enough(&self, now: Now) -> u32 {
         if self.fetch.deadline <= now.instant { 0 } else { self.fetch.min_bytes.max(1) }
     }
+
+    /// Notes whether an owner watches after this answer, and whether it need be asked again.
+    fn note_answer(
+        &mut self,
+        id: CallId,
+        indexes: &[u32],
+        results: &[Result<Fetched, ReadError>],
+        cx: &Context<'_>,
+    ) {
+        let has_others = self.owners.len() > 1;
+        let Some(asked) = self.owners.iter_mut().find(|asked| asked.id == id) else { return };
+        if is_enough(results, self.fetch.min_bytes.max(1)) {
+            asked.watch = Watch::No;
+        } else if has_others && asked.owner != cx.shard && waits(&self.fetch, cx.now) {
+            let parts = indexes.iter().map(|index| &self.fetch.parts[*index as usize]);
+            asked.idle = Idle::of(parts, results, cx.now.instant);
+        }
+    }
+}
+
+/// Whether a fetch waits for news, so that a wake which is still on its way is soon enough.
+fn waits(fetch: &Fetch, now: Now) -> bool {
+    fetch.min_bytes > 0 && now.instant < fetch.deadline
 }
 
 #[derive(Debug)]
@@ -65,10 +92,18 @@ impl Home {
         }
         let groups = by_owner(fetch.parts.iter().map(|part| part.partition), cx);
         let mut owners = Vec::with_capacity(groups.len());
+        let waits = waits(&fetch, cx.now);
         for (owner, indexes) in groups {
             for indexes in indexes.chunks(PARTS) {
-                let id = self.calls.open(ticket, indexes.to_vec(), cx);
-                owners.push(Asked { owner, id, watch: Watch::No });
+                let standing = waits.then(|| self.standing.take(owner, &fetch, indexes)).flatten();
+                let (id, idle) = match standing {
+                    Some((id, idle)) => {
+                        self.calls.reopen(id, ticket, indexes.to_vec());
+                        (id, Some(idle))
+                    }
+                    None => (self.calls.open(ticket, indexes.to_vec(), cx), None),
+                };
+                owners.push(Asked { owner, id, watch: Watch::No, idle });
             }
         }
         self.deadlines.insert((fetch.deadline, ticket));
@@ -81,19 +116,26 @@ impl Home {
         let Some(Join::Fetch(join)) = self.joins.get_mut(&ticket) else { return };
         let enough = join.enough(cx.now);
         let watch = if enough > 0 { Watch::Perhaps } else { Watch::No };
-        join.owners.iter_mut().for_each(|asked| asked.watch = watch);
+        let waits = waits(&join.fetch, cx.now);
+        for asked in &mut join.owners {
+            asked.watch = watch;
+            asked.idle.take_if(|idle| !waits || !idle.holds(cx.now.instant));
+        }
         let (max_bytes, wanted) = (join.fetch.max_bytes, join.fetch.parts.clone());
         let (isolation, reader) = (join.fetch.isolation, join.fetch.reader.clone());
-        let owners = &join.owners;
-        let parts = Answers::new(wanted.len());
-        join.round = if owners.is_empty() {
-            Round::Watching
-        } else {
-            Round::Reading { parts, woken: Woken::No }
+        join.round = match join.owners.iter().all(|asked| asked.idle.is_some()) {
+            true => Round::Watching,
+            false => Round::Reading { parts: Answers::new(wanted.len()), woken: Woken::No },
         };
+        let Round::Reading { parts: answers, .. } = &mut join.round else { return };
         let mut own = 0;
-        for &Asked { owner, id, .. } in owners {
+        for &Asked { owner, id, ref idle, .. } in &join.owners {
             let Some(call) = self.calls.get(id) else { continue };
+            if let Some(idle) = idle {
+                let results = call.indexes.iter().zip(&idle.results);
+                results.for_each(|(index, result)| answers.put(*index, result.clone()));
+                continue;
+            }
             let parts = call.indexes.iter().map(|index| wanted[*index as usize]).collect();
             let call = Call::Read { parts, max_bytes, enough, isolation, reader: reader.clone() };
             own += usize::from(owner == cx.shard);
@@ -113,10 +155,7 @@ impl Home {
         let Some(call) = self.calls.get(id) else { return };
         let ticket = call.ticket;
         let Some(Join::Fetch(join)) = self.joins.get_mut(&ticket) else { return };
-        if is_enough(&results, join.fetch.min_bytes.max(1)) {
-            let asked = join.owners.iter_mut().filter(|asked| asked.id == id);
-            asked.for_each(|asked| asked.watch = Watch::No);
-        }
+        join.note_answer(id, &call.indexes, &results, cx);
         let Round::Reading { parts, woken } = &mut join.round else { return };
         if !parts.put_all(&call.indexes, results) {
             return;
@@ -134,9 +173,14 @@ impl Home {
 
     /// An owner has more to read than it has told of.
     pub(crate) fn on_wake(&mut self, id: CallId, cx: &mut Context<'_>) {
-        let Some(call) = self.calls.get(id) else { return };
+        let Some(call) = self.calls.get(id) else { return self.standing.on_wake(id) };
         let ticket = call.ticket;
         let Some(Join::Fetch(join)) = self.joins.get_mut(&ticket) else { return };
+        if let Some(asked) = join.owners.iter_mut().find(|asked| asked.id == id)
+            && asked.idle.take().is_some()
+        {
+            asked.watch = Watch::No;
+        }
         match &mut join.round {
             Round::Reading { woken, .. } => *woken = Woken::Yes,
             Round::Watching => self.start_round(ticket, cx),
@@ -161,7 +205,7 @@ impl Home {
         cx: &mut Context<'_>,
     ) {
         if let Some(Join::Fetch(fetch)) = self.joins.remove(&ticket) {
-            self.end_fetch(ticket, &fetch, cx);
+            self.end_fetch(ticket, fetch, cx);
         }
         cx.reply(ticket, Reply::Fetch(results));
     }
@@ -176,20 +220,29 @@ impl Home {
         if let Round::Reading { .. } = fetch.round {
             fetch.owners.iter_mut().for_each(|asked| asked.watch = Watch::Perhaps);
         }
-        self.end_fetch(ticket, &fetch, cx);
+        self.end_fetch(ticket, fetch, cx);
     }
 
-    /// Ends the calls of a fetch; owners that may watch stop it.
-    fn end_fetch(&mut self, ticket: Ticket, fetch: &FetchJoin, cx: &mut Context<'_>) {
-        self.deadlines.remove(&(fetch.fetch.deadline, ticket));
-        for Asked { owner, id, watch } in &fetch.owners {
-            self.calls.close(*id);
+    /// Ends the calls of a fetch; owners that may watch stop it, unless their watches can stand.
+    fn end_fetch(&mut self, ticket: Ticket, join: FetchJoin, cx: &mut Context<'_>) {
+        self.deadlines.remove(&(join.fetch.deadline, ticket));
+        for Asked { owner, id, watch, idle } in join.owners {
+            if let Some((call, idle)) = self.calls.close(id).zip(idle)
+                && self.standing.keep((owner, id), &join.fetch, &call.indexes, idle)
+            {
+                continue;
+            }
             // What is taken back may follow a round after which the owner has begun to watch.
-            let withdrawn = self.calls.withdraw(*owner, *id);
-            if withdrawn || *watch == Watch::Perhaps {
-                cx.send(*owner, Message::Cancel(*id));
+            let withdrawn = self.calls.withdraw(owner, id);
+            if withdrawn || watch == Watch::Perhaps {
+                cx.send(owner, Message::Cancel(id));
             }
         }
+    }
+
+    /// Watches that wait for a reader's next fetch.
+    pub(crate) fn standing_watches(&self) -> usize {
+        self.standing.held()
     }
 }
 

@@ -7,6 +7,7 @@ mod fetch;
 mod releases;
 mod retries;
 mod share;
+mod standing;
 mod timeout;
 
 use std::collections::BTreeSet;
@@ -27,6 +28,7 @@ use delete::DeleteJoin;
 use fetch::FetchJoin;
 use retries::Retries;
 use share::Shares;
+use standing::Standing;
 
 /// What the answers to some calls are put together to.
 #[derive(Debug)]
@@ -63,6 +65,7 @@ pub(crate) struct Home {
     calls: Calls,
     retries: Retries,
     shares: Shares,
+    standing: Standing,
     /// Long polls, deletions and produces that have timed out, by when they must be answered.
     deadlines: BTreeSet<(Instant, Ticket)>,
     /// Then an append takes no credit: it may wait for followers, whose reads need one.
@@ -77,6 +80,7 @@ impl Home {
             calls: Calls::new(shards),
             retries: Retries::default(),
             shares: Shares::default(),
+            standing: Standing::default(),
             deadlines,
             is_in_cluster,
         }
@@ -403,6 +407,7 @@ impl Home {
         self.expire(cx);
         self.calls.on_tick(cx);
         self.shares.on_tick(cx);
+        self.standing.on_tick(cx);
         for (to, (id, parts)) in self.retries.on_tick(cx) {
             self.send_append(to, id, parts, cx);
         }
@@ -415,6 +420,7 @@ impl Home {
             self.calls.next_deadline(),
             self.retries.next_deadline(),
             self.shares.next_deadline(),
+            self.standing.next_deadline(),
         ]
         .into_iter()
         .flatten()

@@ -361,7 +361,7 @@ impl Partitions {
                 self.advance(slot, cx);
             }
             StorageNews::Started(slot) => {
-                self.wake_followers(slot);
+                self.wake_watchers(slot);
                 self.on_started(slot, cx);
             }
             StorageNews::Settled(slot) => self.on_settled(slot, cx),

@@ -14,6 +14,8 @@ pub struct Holdings {
     pub requests: usize,
     /// Calls to owners that are not answered, and credits that have not come back.
     pub calls: usize,
+    /// Watches of other shards that wait for a reader's next fetch. They end by themselves.
+    pub standing: usize,
     /// Calls of others that are not answered.
     pub owed: usize,
     /// Readers that watch partitions, as partitions and as calls know them.
@@ -45,6 +47,7 @@ impl Shard {
         Holdings {
             requests,
             calls,
+            standing: self.home.standing_watches(),
             owed: self.delivery.owed()
                 + partitions.calls
                 + groups.reads

@@ -14,6 +14,7 @@ mod groups;
 mod leading;
 mod leaks;
 mod lifecycle;
+mod many_shards;
 mod memory;
 mod new_partitions;
 mod persister;
