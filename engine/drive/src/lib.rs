@@ -55,7 +55,7 @@ pub use settings::{
 };
 pub use shard::handle::{PendingReply, ShardHandle};
 pub use shard::stop::Stop;
-pub use shard::usage::{MemoryUsage, Usage};
+pub use shard::usage::{Crossings, MemoryUsage, Usage};
 pub use storage::directory::needs_buffering;
 pub use storage::file_system::{sync_directory, sync_new_directory};
 pub use storage::format::{Formatted, format, replace_metadata_directory};

@@ -33,7 +33,7 @@ pub(crate) const NO_CONSUMER_PROTOCOL: &str =
     "The feature group.version is 0; raise it, or use group.protocol=classic.";
 
 /// The partition that stores a group.
-fn partition(topic: &Topic, group: &str) -> TopicPartition {
+pub(crate) fn partition(topic: &Topic, group: &str) -> TopicPartition {
     let index = PartitionIndex(partition_of(group, topic.partitions));
     TopicPartition { topic: topic.id, index }
 }

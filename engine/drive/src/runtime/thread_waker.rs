@@ -44,13 +44,16 @@ impl ThreadWaker {
         self.sleeping.store(false, Ordering::Relaxed);
     }
 
-    /// Wakes the thread if it sleeps, or is about to.
-    pub(crate) fn wake(&self) {
+    /// Wakes the thread if it sleeps, or is about to. Returns whether it did.
+    pub(crate) fn wake(&self) -> bool {
         fence(Ordering::SeqCst);
-        if self.sleeping.load(Ordering::Relaxed) && self.sleeping.swap(false, Ordering::SeqCst) {
+        let sleeps =
+            self.sleeping.load(Ordering::Relaxed) && self.sleeping.swap(false, Ordering::SeqCst);
+        if sleeps {
             // An eventfd that cannot be written to is full: as good as written to.
             let _ = self.eventfd.notify();
         }
+        sleeps
     }
 }
 

@@ -37,12 +37,15 @@ impl<S: Service> EffectHandler<S> {
     /// When the kernel takes no operations any more.
     pub(crate) fn perform(&self, effects: &mut Effects) -> io::Result<()> {
         let mut ring = self.ring.borrow_mut();
+        self.state.commits.update(|count| count + effects.journal.len() as u64);
         let is_run = |write: &WriteSegment| write.durability != Durability::AtBarrier;
         let has_runs = effects.segments.iter().any(is_run);
         let shared = has_runs.then(|| ring.take_shared(&mut effects.journal)).flatten();
         if !effects.journal.is_empty() {
-            let counts = &self.helpers.journal_writes;
-            effects.journal.drain(..).for_each(|write| ring.write_journal(write, counts.begin()));
+            let (counts, now) = (&self.helpers.journal_writes, self.state.clock.instant());
+            for write in effects.journal.drain(..) {
+                ring.write_journal(write, counts.begin(now));
+            }
             ring.flush()?;
         }
         let wakes_bulk = !effects.segments.is_empty() || !effects.indexes.is_empty();
@@ -108,11 +111,12 @@ impl<S: Service> EffectHandler<S> {
         for request in effects.remote.drain(..) {
             store::submit(self.store.as_deref(), request, self.state.mailbox().clone());
         }
-        let from = self.state.id();
+        let (from, mut crossings) = (self.state.id(), self.state.crossings.borrow_mut());
         for (to, message) in effects.messages.drain(..) {
+            crossings.count(&message);
             self.outbox.push(usize::from(to.0), MailboxMessage::FromShard(from, message));
         }
-        self.outbox.wake_receivers();
+        self.outbox.wake_receivers(&mut crossings);
     }
 }
 

@@ -151,6 +151,8 @@ impl ShardHandle {
         Usage {
             cpu_time: thread_cpu_time(),
             poll_time: Duration::from_micros(self.0.polled_us.get()),
+            crossings: *self.0.crossings.borrow(),
+            commits: self.0.commits.get(),
             segments: self.0.spares.begun(),
             spare_bytes: self.0.spares.reclaimable(),
             erased_bytes: self.0.spares.erased_bytes.load(std::sync::atomic::Ordering::Relaxed),

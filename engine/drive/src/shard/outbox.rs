@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::sync::Arc;
 
 use crate::runtime::mailbox::{Mailbox, MailboxMessage};
+use crate::shard::usage::Crossings;
 
 /// The mailboxes of all shards, and those that got a message in this turn.
 pub(crate) struct Outbox {
@@ -27,12 +28,15 @@ impl Outbox {
         self.receivers.borrow_mut().push(to);
     }
 
-    /// Wakes each shard that got a message since the previous call.
-    pub(crate) fn wake_receivers(&self) {
+    /// Wakes each shard that got a message since the previous call, and counts both.
+    pub(crate) fn wake_receivers(&self, crossings: &mut Crossings) {
         let mut receivers = self.receivers.borrow_mut();
+        crossings.messages += receivers.len() as u64;
         receivers.sort_unstable();
         receivers.dedup();
-        receivers.drain(..).for_each(|to| self.mailboxes[to].wake());
+        for to in receivers.drain(..) {
+            crossings.wakeups += u64::from(self.mailboxes[to].waker().wake());
+        }
     }
 }
 
@@ -62,7 +66,10 @@ mod tests {
                 // A receiver that was woken too early is asleep again before the next message.
                 sleep();
             }
-            outbox.wake_receivers();
+            let mut counted = Crossings::default();
+            outbox.wake_receivers(&mut counted);
+            let counts = (receivers.len() as u64, expected.iter().sum());
+            assert_eq!((counted.messages, counted.wakeups), counts);
             assert_eq!(Vec::from_iter(mailboxes.iter().map(|one| wakes(one))), expected);
             let delivered = mailboxes.iter().flat_map(|one| std::iter::from_fn(|| one.pop()));
             assert_eq!(delivered.count(), receivers.len());

@@ -25,6 +25,7 @@ use crate::shard::loads::Loads;
 use crate::shard::replies::Replies;
 use crate::shard::retired::Retired;
 use crate::shard::rounds::Rounds;
+use crate::shard::usage::Crossings;
 use crate::storage::identity::Identity;
 use crate::storage::spares::Spares;
 use crate::threads::authentication::AuthThreads;
@@ -53,6 +54,8 @@ pub(crate) struct ShardState {
     pub(super) waiting_for_disk: RefCell<Vec<Waker>>,
     /// Microseconds spent polling before sleeps.
     pub(super) polled_us: Cell<u64>,
+    pub(super) crossings: RefCell<Crossings>,
+    pub(super) commits: Cell<u64>,
     pub(super) budgets: Budgets,
     pub(super) work: WorkThread,
     /// By shard id.
@@ -116,6 +119,8 @@ impl ShardState {
             pressure: Cell::new(Pressure::Open),
             waiting_for_disk: RefCell::default(),
             polled_us: Cell::new(0),
+            crossings: RefCell::default(),
+            commits: Cell::new(0),
             budgets,
             auth: Rc::new(AuthThreads::new(work.clone())),
             work,

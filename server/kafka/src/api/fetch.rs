@@ -215,8 +215,7 @@ async fn draft(
         let mut partitions = Vec::with_capacity(wanted.partitions.len());
         for partition in &wanted.partitions {
             call.broker.shard.yield_if_needed().await;
-            let found = topic.as_ref().map_err(|error| *error);
-            let found = found.and_then(|t| topics::partition(t, partition.partition));
+            let found = topic.and_then(|t| topics::partition(t, partition.partition));
             match found {
                 Ok(found) => {
                     draft.places.push((draft.response.responses.len(), partitions.len()));
@@ -224,7 +223,7 @@ async fn draft(
                     partitions.push(failed(partition.partition, ErrorCode::None));
                 }
                 Err(error) => {
-                    call.meter.failed(topic.as_ref().ok().map(|topic| topic.id), error);
+                    call.meter.failed(topic.ok().map(|topic| topic.id), error);
                     let unknown = failed(partition.partition, error);
                     let aborted_transactions = Some(Vec::new());
                     partitions.push(PartitionData { aborted_transactions, ..unknown });
@@ -252,11 +251,15 @@ fn isolation(version: i16, request: &FetchRequest, reader: &Reader) -> Isolation
 }
 
 /// A topic with both an id and a name is one that a fetch session has known.
-fn find_topic(image: &Image, wanted: &FetchTopic, version: i16) -> Result<Arc<Topic>, ErrorCode> {
+fn find_topic<'a>(
+    image: &'a Image,
+    wanted: &FetchTopic,
+    version: i16,
+) -> Result<&'a Arc<Topic>, ErrorCode> {
     if version >= 13 && wanted.topic_id.is_zero() {
         return Err(ErrorCode::UnknownTopicId);
     }
-    topics::find(image, wanted.topic_id, &wanted.topic).cloned().map_err(|error| {
+    topics::find(image, wanted.topic_id, &wanted.topic).map_err(|error| {
         match (wanted.topic.is_empty(), image.topic(&wanted.topic)) {
             (true, _) => error,
             (false, None) => ErrorCode::UnknownTopicOrPartition,

@@ -15,7 +15,7 @@ use crate::api::Handler;
 use crate::authorization::Denial;
 use crate::call::Call;
 use crate::offsets::{self, RequestedOffset};
-use crate::{mirror_rules, translate};
+use crate::{groups, mirror_rules, translate};
 
 /// From this version on there is an error code for a missing group.
 const NOT_FOUND_FROM: i16 = 9;
@@ -31,6 +31,10 @@ impl Handler for OffsetCommitRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let (requests, now) = (&call.client.late_requests, call.broker.shard.instant());
         let verdict = requests.borrow_mut().on_commit(&call.broker.image(), &self.group_id, now);
+        if let Some(topic) = groups::topic(&call.broker.image()) {
+            let partition = groups::partition(topic, &self.group_id);
+            call.client.count_traffic(&call.broker.shard, partition, 0);
+        }
         let response = commit(&call, self, verdict != Verdict::Serve).await;
         call.respond(response).await
     }
@@ -53,12 +57,11 @@ async fn commit(
             true => Err(ErrorCode::UnknownTopicId),
             false => call.find_topic(Operation::Read, &image, topic.topic_id, &topic.name),
         };
-        let found =
-            found.and_then(|topic| mirror_rules::check_offsets(call, &image, topic)).cloned();
+        let found = found.and_then(|topic| mirror_rules::check_offsets(call, &image, topic));
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for (nth, partition) in topic.partitions.into_iter().enumerate() {
             broker.shard.yield_if_needed().await;
-            let error_code = match offsets::check(found.as_ref(), &requested(&partition)) {
+            let error_code = match offsets::check(found.as_ref().copied(), &requested(&partition)) {
                 Ok(_) if has_moved => ErrorCode::NotCoordinator,
                 Ok(offset) => {
                     wanted.push(offset);

@@ -1,10 +1,11 @@
-//! A scrape in Prometheus's text format. Three tables have the metrics, and
+//! A scrape in Prometheus's text format. Four tables have the metrics, and
 //! `docs/reference/metrics.md` lists what they have.
 
 mod clients;
 mod controller;
 #[cfg(test)]
 mod controller_tests;
+mod crossings;
 mod family;
 mod kafka;
 mod own;
@@ -21,7 +22,8 @@ pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 /// The body of `/metrics`.
 pub fn text(node: &NodeScrape, names: Names) -> String {
     let mut text = String::new();
-    for family in own::FAMILIES.iter().chain(kafka::FAMILIES).chain(controller::FAMILIES) {
+    let tables = [own::FAMILIES, crossings::FAMILIES, kafka::FAMILIES, controller::FAMILIES];
+    for family in tables.into_iter().flatten() {
         family.write(node, names, &mut text);
     }
     // Clients choose the labels of their series, and any of them may hold a name.

@@ -3,7 +3,7 @@
 use std::{env, fs};
 
 use super::family::Family;
-use super::{controller, kafka, own};
+use super::{controller, crossings, kafka, own};
 
 /// From here on the page is made of the tables.
 const FIRST_TITLE: &str = "## Corelog's names\n";
@@ -23,7 +23,9 @@ fn the_documentation_lists_every_metric() {
     let committed = fs::read_to_string(path).expect("the page");
     let (prose, _) = committed.split_once(FIRST_TITLE).expect("the title");
     let (own, kafka) = (table(own::FAMILIES), table(kafka::FAMILIES));
-    let page = format!("{prose}{FIRST_TITLE}{own}\n## Kafka's names\n{kafka}");
+    let crossings = table(crossings::FAMILIES);
+    let page = format!("{prose}{FIRST_TITLE}{own}\n## Between shards\n{crossings}");
+    let page = format!("{page}\n## Kafka's names\n{kafka}");
     let page = format!("{page}\n## Only on controllers\n{}", table(controller::FAMILIES));
     if env::var_os("UPDATE").is_some() {
         return fs::write(path, page).expect("it is writable");

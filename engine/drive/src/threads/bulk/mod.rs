@@ -309,11 +309,12 @@ impl BulkWorker {
             BulkCommand::Write(write) => self.segments.start(write, &mut self.ring),
             BulkCommand::Commit(commits, runs) => {
                 // Beside bulk writes, other shards' reads become fewer but do not wait.
-                drop(self.journal_writes.begin());
+                drop(self.journal_writes.begin(self.clock.instant()));
                 self.segments.commit(commits, runs, &mut self.ring)
             }
             BulkCommand::Transfer(transfer) => self.transfers.start(transfer),
             BulkCommand::Load(load, task) => {
+                self.journal_writes.watch(self.clock.instant());
                 self.loads.start(load, Requester::Task(task), self.clock.instant());
             }
             BulkCommand::SetBudget(budget) => self.loads.set_budget(budget),

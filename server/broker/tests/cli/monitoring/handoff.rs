@@ -9,6 +9,10 @@ use corelog_core::record::{BatchBuilder, Codec, NewRecord, Sequence};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::api_versions::ApiVersionsRequest;
 use corelog_wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
+use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
+use corelog_wire::messages::offset_commit::{
+    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
 use corelog_wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use rustix::thread::{CpuSet, sched_getaffinity};
 
@@ -138,6 +142,43 @@ fn a_connection_stays_with_spread_traffic_or_without_the_setting() {
         Producer::new(&watched, 1).produce((0..6 * ROUND).map(|number| number / run % 2));
         assert_eq!(handoffs(&watched), 0.0, "{setting}");
     }
+}
+
+#[test]
+fn the_metrics_count_what_crosses() {
+    let directory = Directory::new();
+    let watched = start(&directory, &["connections.handoff.enable=false"]);
+    let sum = |name| by_shard(&watched, &format!("corelog_{name}_total")).iter().sum::<f64>();
+    let before = sum("journal_commits");
+    let mut producer = Producer::new(&watched, 1);
+    (0..20).for_each(|number| producer.produce([number % 2]));
+    assert_eq!(2.0 * sum("shard_crossed_bytes"), sum("produced_bytes"));
+    assert!(sum("shard_calls") >= 10.0 && sum("journal_commits") >= before + 20.0);
+    assert!(sum("shard_wakeups") <= sum("shard_messages") && sum("shard_messages") >= 20.0);
+}
+
+#[test]
+fn a_connection_follows_its_commits_to_the_coordinator() {
+    let directory = Directory::new();
+    let watched = start(&directory, &["offsets.topic.num.partitions=2"]);
+    let mut connection = RawConnection::open(watched.broker.address());
+    connection.call(1, &FindCoordinatorRequest { key: "a".into(), ..Default::default() });
+    // These groups are in different partitions.
+    for group in ["a", "b"] {
+        let partitions = vec![OffsetCommitRequestPartition::default()];
+        let topic = OffsetCommitRequestTopic { name: "t".into(), partitions, ..Default::default() };
+        let (group_id, topics) = (group.into(), vec![topic]);
+        let commit = OffsetCommitRequest { group_id, topics, ..Default::default() };
+        until("no commit crosses", || {
+            let calls = || by_shard(&watched, "corelog_shard_calls_total").iter().sum::<f64>();
+            let before = calls();
+            let mut code = || connection.call(8, &commit).topics[0].partitions[0].error_code;
+            let committed = (0..ROUND).filter(|_| code() == ErrorCode::None).count();
+            // A scrape calls other shards, too.
+            committed == ROUND && calls() - before < 16.0
+        });
+    }
+    assert!(handoffs(&watched) >= 1.0);
 }
 
 #[test]
