@@ -42,11 +42,7 @@ impl<S: Service> EffectHandler<S> {
         let has_runs = effects.segments.iter().any(is_run);
         let shared = has_runs.then(|| ring.take_shared(&mut effects.journal)).flatten();
         if !effects.journal.is_empty() {
-            let (counts, now) = (&self.helpers.journal_writes, self.state.clock.instant());
-            for write in effects.journal.drain(..) {
-                ring.write_journal(write, counts.begin(now));
-            }
-            ring.flush()?;
+            self.write_journal(effects, &mut ring)?;
         }
         let wakes_bulk = !effects.segments.is_empty() || !effects.indexes.is_empty();
         let spares = &self.helpers.files.spares;
@@ -97,6 +93,12 @@ impl<S: Service> EffectHandler<S> {
         }
         effects.notices.drain(..).for_each(|notice| self.service.notice(&notice));
         Ok(())
+    }
+
+    fn write_journal(&self, effects: &mut Effects, ring: &mut ShardRing) -> io::Result<()> {
+        let (counts, now) = (&self.helpers.journal_writes, self.state.clock.instant());
+        effects.journal.drain(..).for_each(|write| ring.write_journal(write, counts.begin(now)));
+        ring.flush()
     }
 
     /// Any shard may have sent a file to a client, and have it open still.

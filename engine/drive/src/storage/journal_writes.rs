@@ -1,6 +1,6 @@
 //! Counts the journal writes of all shards of a directory, so that long reads can yield to them.
 //!
-//! All those shards write to one cache line for that, so they count only while somebody reads files.
+//! The counts are in one cache line, so shards write them only while somebody reads files.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

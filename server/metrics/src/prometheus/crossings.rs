@@ -16,6 +16,6 @@ pub(super) const FAMILIES: &[Family] = &[
         .help("Times that it has woken another shard for its messages.")
         .of(|s, out| out.shards(s, |shard| shard.usage.crossings.wakeups)),
     counter("corelog_journal_commits_total", &["shard"])
-        .help("Writes of new batches to its journal.")
+        .help("Writes to its journal, also the empty one that follows the last before a pause.")
         .of(|s, out| out.shards(s, |shard| shard.usage.commits)),
 ];
