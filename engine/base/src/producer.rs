@@ -34,7 +34,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, Range, RangeInclusive};
 
 use self::ages::Ages;
-use self::awaited::Awaited;
+pub use self::awaited::Awaited;
 pub use self::entry::{AppendedBatch, MalformedEntry};
 use self::entry::{Entry, Known, Latest};
 use self::eviction::{MOST_PARKED, has_expired};
@@ -314,6 +314,11 @@ impl Producers {
     /// A log takes over these producers. Batches may have been refused since the last log had them.
     pub fn take_over(&mut self) {
         (self.awaited, self.paid_at) = (Awaited::default(), None);
+    }
+
+    /// The record of refused batches, which a log takes along to another shard.
+    pub fn awaited_mut(&mut self) -> &mut Awaited {
+        &mut self.awaited
     }
 
     /// A batch was refused for the moment. No later one of its producer overtakes it.

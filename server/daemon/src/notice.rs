@@ -269,7 +269,7 @@ impl Names<'_> {
             Delay::Offline => ("it or its directory is offline", "see the earlier errors"),
             Delay::Moving => ("it is moving to another directory", "wait for the move"),
             Delay::Busy => (
-                "it waits for followers, the controller, transaction markers or a compaction",
+                "it waits for the disk, followers, the controller, transactions or a compaction",
                 "check `corelog status` if this lasts",
             ),
         };

@@ -34,6 +34,7 @@ use super::broker::Freeze;
 use super::clients::coordinator_partition;
 use super::errors::{append_error, read_error, transaction_error};
 use super::network::{CallId, Packet, PeerResult};
+use super::routes::Reachable;
 use super::sessions::{SessionUse, Sessions};
 use super::{Cluster, Path, ensure};
 use crate::sim::disk::Disk;
@@ -91,6 +92,7 @@ struct Serving {
     restarts: usize,
     /// One for each later request.
     replies: Vec<Option<Reply>>,
+    reachable: Reachable,
 }
 
 impl Front {
@@ -158,7 +160,8 @@ impl Cluster {
             Ask::Peer(other) => panic!("{from:?} sends {other:?} to a broker"),
         };
         let (since, replies) = (env.now, vec![None; requests.len()]);
-        let serving = Serving { ask, from, home, since, session, restarts: 0, replies };
+        let reachable = Reachable::of(&requests, broker);
+        let serving = Serving { ask, from, home, since, session, restarts: 0, replies, reachable };
         broker.front.serving.insert(call, serving);
         for (index, request) in requests.into_iter().enumerate() {
             self.deliver(to, home, Event::Request(ticket(call, index), request));
@@ -193,7 +196,11 @@ impl Cluster {
     pub(super) fn on_reply(&mut self, id: BrokerId, ticket: Ticket, reply: Reply) -> Step<()> {
         self.env.trace.note(self.env.now, "reply", &[ticket.0 >> TICKET_BITS], &reply);
         let (call, index) = (CallId(ticket.0 >> TICKET_BITS), ticket.0 % (1 << TICKET_BITS));
-        let front = &mut self.broker(id).front;
+        let broker = self.broker(id);
+        let first = broker.front.serving.get(&call).filter(|serving| serving.restarts == 0);
+        let is_missed = first.is_some_and(|serving| serving.reachable.is_missed(&reply, broker));
+        ensure!(!is_missed, "K14: a handover shows in the reply {reply:?}");
+        let front = &mut broker.front;
         if front.standing.remove(&ticket).is_some() {
             self.unpark(id, ticket);
             return Ok(());

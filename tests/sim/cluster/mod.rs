@@ -26,6 +26,7 @@ mod plan;
 mod quorum;
 mod reclaims;
 mod rollback;
+mod routes;
 mod run;
 mod salvage;
 #[cfg(test)]

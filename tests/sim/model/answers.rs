@@ -133,7 +133,7 @@ impl Model {
             AppendError::Misplaced { end } => copied && (*end != after || was_cut),
             AppendError::TooLarge { max } => batch.bytes.len() > *max as usize,
             AppendError::DiskFull => self.excuses.full(partition),
-            AppendError::Moved => self.was_moving(partition, known.wall),
+            AppendError::Moved => self.may_be_missed(partition, known),
             AppendError::Offline => {
                 batch.lost = true;
                 self.excuses.offline(partition)
@@ -253,7 +253,7 @@ impl Model {
             ReadError::Damaged => Excuse::TornRead.covers(self.excuses.lost),
             ReadError::NotLeader | ReadError::MovedToRemote | ReadError::Immovable => false,
             ReadError::Remote | ReadError::OffsetNotAvailable => self.has_tiers,
-            ReadError::Moved => self.was_moving(part.partition, known.wall),
+            ReadError::Moved => self.may_be_missed(part.partition, known),
         };
         if excused { Ok(()) } else { Err(format!("{error:?}, {known:?}")) }
     }

@@ -75,7 +75,9 @@ impl Model {
             // Until the next start nobody knows what it is.
             Some(Err(ReadError::Offline)) if self.excuses.offline(partition) => return Ok(()),
             Some(Err(ReadError::UnknownPartition)) if !self.is_there(partition) => return Ok(()),
-            Some(Err(ReadError::Moved)) if self.was_moving(partition, self.wall) => {
+            Some(Err(ReadError::Moved))
+                if self.was_moving(partition, self.wall) || !self.is_there(partition) =>
+            {
                 // Nothing is cut off, but answers were not looked at meanwhile.
                 let log = self.logs.entry(partition).or_default();
                 log.cuts = Cuts { count: log.cuts.count + 1, under_way: None };

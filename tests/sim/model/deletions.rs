@@ -103,7 +103,7 @@ impl Model {
                 wanted < 0 || (wanted > known.high && wanted > end.0)
             }
             Err(ReadError::Offline) => self.excuses.offline(partition) || gone,
-            Err(ReadError::Moved) => self.was_moving(partition, known.wall),
+            Err(ReadError::Moved) => self.may_be_missed(partition, known),
             Err(ReadError::OffsetNotAvailable) => self.has_tiers,
             Err(_) => false,
         };

@@ -24,10 +24,6 @@ pub(super) struct Places {
     /// The newest that any shard has.
     image: Arc<Image>,
     moves: BTreeMap<TopicPartition, Moving>,
-    /// Changes of pins that are not answered.
-    open_pins: u32,
-    /// The last time of day at which any partition may have been between two shards.
-    handed_over: Option<i64>,
 }
 
 /// The moves of one partition.
@@ -63,10 +59,6 @@ impl Model {
     pub fn published(&mut self, image: &Arc<Image>) {
         let exposed = placed(image).filter(|(_, on)| self.places.with_faults.contains(on));
         self.excuses.exposed.extend(exposed.map(|(partition, _)| partition));
-        // A deleted topic frees its cores, and a new partition starts on its default owner.
-        if !image.pins().is_empty() || !self.places.image.pins().is_empty() {
-            self.note_handover();
-        }
         if image.version() >= self.places.image.version() {
             self.places.image = image.clone();
         }
@@ -109,7 +101,7 @@ impl Model {
         let right = match result {
             Ok(()) => known.state != TopicState::Gone,
             Err(ReadError::UnknownPartition) => !self.is_there(partition),
-            Err(ReadError::Moved) => known.is_moving || self.was_handing_over(known.wall),
+            Err(ReadError::Moved) => known.is_moving || !self.is_there(partition),
             Err(ReadError::Offline) => self.may_not_move(partition, asked.to),
             Err(_) => false,
         };
@@ -150,34 +142,19 @@ impl Model {
         Ok(())
     }
 
-    /// A pin is about to be changed.
-    pub fn ask_pin(&mut self) {
-        self.places.open_pins += 1;
+    /// Whether a request may have missed its log: the log has changed its
+    /// directory, or the shards have disagreed whether its topic exists.
+    pub(super) fn may_be_missed(&self, partition: TopicPartition, known: Known) -> bool {
+        let is_steady = known.state == TopicState::Live && self.is_there(partition);
+        !is_steady || self.was_moving(partition, known.wall)
     }
 
-    /// The change is answered.
-    pub fn pin_answered(&mut self) {
-        self.places.open_pins -= 1;
-        self.note_handover();
-    }
-
-    /// Logs may be between two shards now.
-    pub fn note_handover(&mut self) {
-        self.places.handed_over = Some(self.wall);
-    }
-
-    fn was_handing_over(&self, since: i64) -> bool {
-        let Places { open_pins, handed_over, .. } = self.places;
-        open_pins > 0 || handed_over.is_some_and(|at| since <= at + JUST_NOW)
-    }
-
-    /// Whether a partition has been moving at any time since this time of day, or just before.
+    /// Whether a partition has been moving between directories at any time since this time of day,
+    /// or just before. A handover between shards excuses no error.
     #[must_use]
     pub fn was_moving(&self, partition: TopicPartition, since: i64) -> bool {
         let moving = self.places.moves.get(&partition);
-        self.was_handing_over(since)
-            || moving
-                .is_some_and(|moving| moving.ended.is_none_or(|ended| since <= ended + JUST_NOW))
+        moving.is_some_and(|moving| moving.ended.is_none_or(|ended| since <= ended + JUST_NOW))
     }
 }
 

@@ -215,10 +215,10 @@ impl Workload {
             return self.change_topics(model, setting);
         }
         if self.tiers.as_mut().is_some_and(|rng| rng.one_in(30)) {
-            return self.change_tiers(model, setting);
+            return self.change_tiers(setting);
         }
         if self.pinner.has_turn() {
-            return self.pin(model, setting);
+            return self.pin(setting);
         }
         if self.is_for_moves(setting) {
             return self.move_partitions(model, setting);

@@ -41,7 +41,7 @@ impl Pinner {
 
 impl Workload {
     /// Changes the pin of any topic, internal ones included.
-    pub(super) fn pin(&mut self, model: &mut Model, setting: Setting) -> Option<Asking> {
+    pub(super) fn pin(&mut self, setting: Setting) -> Option<Asking> {
         let (topics, rng) = (Vec::from_iter(self.groups.image.topics()), &mut self.pinner.rng);
         let topic = (!topics.is_empty()).then(|| rng.pick(&topics))?;
         let mut to = BTreeMap::clone(&topic.configs);
@@ -53,13 +53,11 @@ impl Workload {
         let (of, from) = (Configured::Topic(topic.name.clone()), topic.configs.clone());
         let alterations = vec![Alteration { of, from, to: Arc::new(to) }];
         let command = AlterConfigs { alterations, mode: Mode::Apply, max_groups: 0 };
-        model.ask_pin();
         Some(self.ask(setting, Request::Metadata(Command::AlterConfigs(command)), Wish::Pin))
     }
 }
 
 /// A change of a pin is answered. The topic may be gone, or have other configs by now.
 pub(super) fn pinned(model: &mut Model, result: &Result<Outcome, MetadataError>) -> Check {
-    model.pin_answered();
     if result.is_ok() { Ok(()) } else { excused(model, result) }
 }

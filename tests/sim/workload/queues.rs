@@ -73,7 +73,6 @@ impl Workload {
             return Some(self.make(model, setting, id, topic, configs));
         }
         if !self.groups.image.configured_groups().any(|group| &**group == GROUP) {
-            model.ask_pin();
             return Some(self.ask(setting, read_uncommitted(), Wish::Pin));
         }
         let mut partitions = model.partitions(TopicState::Live);

@@ -8,7 +8,7 @@ use corelog_core::metadata::Command;
 use corelog_core::metadata::command::{AlterConfigs, Alteration, Configured, Mode};
 
 use super::{Asking, Setting, Wish, Workload};
-use crate::sim::model::{Model, Retention, Topic};
+use crate::sim::model::{Retention, Topic};
 use crate::sim::tiers::plan::{draw_change, draw_configs};
 
 impl Workload {
@@ -39,7 +39,7 @@ impl Workload {
     }
 
     /// Like a pin, the change is checked only for its errors.
-    pub(super) fn change_tiers(&mut self, model: &mut Model, setting: Setting) -> Option<Asking> {
+    pub(super) fn change_tiers(&mut self, setting: Setting) -> Option<Asking> {
         let (topics, rng) = (Vec::from_iter(self.groups.image.topics()), self.tiers.as_mut()?);
         let topic = (!topics.is_empty()).then(|| rng.pick(&topics))?;
         let (name, value) = draw_change(&topic.configs, rng)?;
@@ -48,7 +48,6 @@ impl Workload {
         let (of, from) = (Configured::Topic(topic.name.clone()), topic.configs.clone());
         let alterations = vec![Alteration { of, from, to: Arc::new(to) }];
         let command = AlterConfigs { alterations, mode: Mode::Apply, max_groups: 0 };
-        model.ask_pin();
         Some(self.ask(setting, Request::Metadata(Command::AlterConfigs(command)), Wish::Pin))
     }
 }

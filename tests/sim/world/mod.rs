@@ -172,9 +172,6 @@ impl World {
     fn turn(&mut self, id: ShardId) -> Step<()> {
         let (effects, only_time) = self.node.take_turn(&mut self.env, id)?;
         self.perform(id, effects)?;
-        if self.node.hosts.iter().any(|host| host.shard.is_handing_over()) {
-            self.model.note_handover();
-        }
         if self.restart_at.is_none() && !self.is_stopping && !self.node.is_moving() {
             check(self.model.moves_ended())?;
         }

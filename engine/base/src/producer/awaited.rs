@@ -27,7 +27,7 @@ const RETRY_MS: i64 = 5_000;
 
 /// The first refused batch of each unknown producer.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Awaited {
+pub struct Awaited {
     batches: BTreeMap<ProducerId, Batch>,
     /// The same producers, by the number of their refusal.
     order: BTreeMap<u64, ProducerId>,

@@ -207,7 +207,7 @@ impl DeadLetterWriter {
                 let header = facts.stamp(&mut batch, sent.base_offset, sent.leader_epoch);
                 let (id, append) = (cx.next_call(), Append::new(partition, header, batch.into()));
                 write.step = Step::Appending(id);
-                cx.send(cx.route(partition), Message::Call(id, Call::Append(vec![append])));
+                cx.call_owner(partition, id, Message::Call(id, Call::Append(vec![append])));
             }
         }
         self.writes.insert(call, write);

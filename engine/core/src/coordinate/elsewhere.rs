@@ -28,6 +28,16 @@ pub(super) enum Asked {
     Abandoned,
 }
 
+impl Asked {
+    /// The log whose coordinator gets the answer.
+    pub(super) fn slot(&self) -> Option<LogSlot> {
+        match self {
+            Asked::Markers(slot, ..) | Asked::Ids(slot) | Asked::Persist(slot, _) => Some(*slot),
+            Asked::Pruning | Asked::Abandoned => None,
+        }
+    }
+}
+
 impl<C: Coordinator> Coordinators<C> {
     pub(super) fn ask_for_ids(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
         if self.is_over {
@@ -80,24 +90,17 @@ impl<C: Coordinator> Coordinators<C> {
         self.follow(slot, output, partitions, cx);
     }
 
-    /// Whether a partition's coordinator has markers in flight. A successor in the same leader
-    /// epoch would not fence them.
-    pub(crate) fn awaits_markers(&self, slot: LogSlot) -> bool {
-        let is_its = |asked: &Asked| matches!(asked, Asked::Markers(of, ..) if *of == slot);
-        self.hosts.contains_key(&slot) && self.asked.values().any(is_its)
-    }
-
     /// Keeps the answers to an unloaded coordinator's calls from its successor, whose ending
     /// numbers start over.
-    pub(super) fn abandon_calls(&mut self, slot: LogSlot) {
-        for asked in self.asked.values_mut() {
-            if let Asked::Markers(of, ..) | Asked::Ids(of) | Asked::Persist(of, _) = asked
-                && *of == slot
-            {
-                *asked = Asked::Abandoned;
-            }
+    pub(super) fn abandon_calls(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
+        for asked in self.asked.values_mut().filter(|asked| asked.slot() == Some(slot)) {
+            *asked = Asked::Abandoned;
         }
         // Markers that were not sent yet are never answered.
+        for unsent in cx.gates.withdraw(|id| matches!(self.asked.get(&id), Some(Asked::Abandoned)))
+        {
+            self.asked.remove(&unsent);
+        }
         for unsent in self.markers.withdraw(|one| matches!(self.asked[&one.call], Asked::Abandoned))
         {
             self.asked.remove(&unsent.call);

@@ -120,7 +120,7 @@ impl<C: Coordinator> Coordinators<C> {
         self.deadlines.retain(|(_, other)| *other != slot);
         self.unfinished.retain(|other| *other != slot);
         self.due.take_if(|_| self.unfinished.is_empty());
-        self.abandon_calls(slot);
+        self.abandon_calls(slot, cx);
         if !host.writes.is_empty() {
             *self.orphaned_writes.entry(slot).or_default() += host.writes.len();
         }

@@ -77,6 +77,8 @@ pub(super) enum Outcome {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Route {
     Shard(ShardId),
+    /// Of a partition that is being handed over.
+    Gate(TopicPartition),
     Broker(BrokerId),
 }
 
@@ -102,6 +104,13 @@ impl<C: Coordinator> Coordinators<C> {
                     Route::Shard(to) => {
                         cx.send(to, Message::Call(call, self.local_call(markers, some)));
                     }
+                    Route::Gate(of) => {
+                        cx.call_owner(
+                            of,
+                            call,
+                            Message::Call(call, self.local_call(markers, some)),
+                        );
+                    }
                     Route::Broker(to) => {
                         let marker = self.remote_marker(markers, some);
                         self.markers.push(to, Outgoing { call, marker }, cx);
@@ -118,6 +127,7 @@ impl<C: Coordinator> Coordinators<C> {
             Some(leader) if leader != cx.placement.broker() && leader != BrokerId::NONE => {
                 Route::Broker(leader)
             }
+            _ if cx.gates.has(partition) => Route::Gate(partition),
             _ => Route::Shard(cx.route(partition)),
         }
     }

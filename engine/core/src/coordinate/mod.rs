@@ -6,9 +6,11 @@
 //! - `coordinator`: what one is to its shard; `groups`, `transactions` and `share_states` are
 //!   the kinds
 //! - `leadership`: when one is loaded and unloaded
+//! - `handover`: how one goes to another shard
 //! - `load`: how one comes to know its records
 //! - `backlog`: requests that wait for that
 //! - `replication`: batches that wait for the in-sync replicas
+//! - `timers`: when each has something to do
 //! - `elsewhere`: what they want of others
 //! - `markers`: for the leaders of a transaction's partitions
 //! - `verify`: a leader's `question` to a coordinator about a client's `write`
@@ -23,6 +25,7 @@ mod dead_letters;
 mod delayed_letters;
 mod elsewhere;
 mod groups;
+mod handover;
 mod high_watermarks;
 mod leadership;
 mod load;
@@ -32,6 +35,7 @@ mod persister;
 mod question;
 mod replication;
 mod share_states;
+mod timers;
 mod transactions;
 mod verify;
 mod write;
@@ -58,6 +62,7 @@ use coordinator::append_of;
 pub(crate) use coordinator::{Coordinator, NewBatch, Output, Place, Refusal};
 pub(crate) use dead_letters::DeadLetterWriter;
 use elsewhere::Asked;
+pub(crate) use handover::HandedCoordinator;
 pub(crate) use high_watermarks::HighWatermarks;
 use leadership::leading;
 use load::Loading;
@@ -72,6 +77,9 @@ const TICKS: usize = 100;
 
 /// Requests that have waited for a partition, of which one turn attends to so many.
 const REQUESTS: usize = if cfg!(test) { 2 } else { 100 };
+
+/// Milliseconds by which a timer is put off while its log takes no batch.
+const LEAVING_MS: u64 = 10;
 
 /// The coordinators of one kind on a shard.
 #[derive(Debug)]
@@ -384,6 +392,9 @@ impl<C: Coordinator> Coordinators<C> {
                     self.begin(slot, place, cx);
                 }
                 Stage::Fresh | Stage::Loading(_) => self.go_on_later(cx.now, slot),
+                Stage::Active if partitions.storage().is_leaving(slot) => {
+                    self.set_deadline(slot, Some(cx.now.instant.plus_ms(LEAVING_MS)));
+                }
                 Stage::Active => {
                     let output = host.coordinator.tick(cx.now);
                     self.time_out(slot, cx);
@@ -423,36 +434,6 @@ impl<C: Coordinator> Coordinators<C> {
     fn go_on_later(&mut self, now: Now, slot: LogSlot) {
         self.unfinished.push_back(slot);
         self.due = Some(now.instant);
-    }
-
-    /// The shard stops: nothing happens of itself any more, and what others answer comes too late.
-    pub(crate) fn end_timers(&mut self) {
-        self.is_over = true;
-        self.deadlines.clear();
-        for unsent in self.markers.withdraw(|_| true) {
-            self.asked.remove(&unsent.call);
-        }
-    }
-
-    pub(crate) fn next_deadline(&self) -> Option<Instant> {
-        let timers = self.deadlines.first().map(|(at, _)| *at);
-        [timers, self.due, self.markers.next_deadline()].into_iter().flatten().min()
-    }
-
-    fn note_deadline(&mut self, slot: LogSlot) {
-        let timeout_ms = self.write_timeout_ms();
-        let Some(host) = self.hosts.get(&slot) else { return };
-        let next = [host.coordinator.next_deadline(), host.timeout(timeout_ms)];
-        self.set_deadline(slot, next.into_iter().flatten().min());
-    }
-
-    /// Replaces a coordinator's only timer.
-    fn set_deadline(&mut self, slot: LogSlot, next: Option<Instant>) {
-        let Some(host) = self.hosts.get_mut(&slot) else { return };
-        if let Some(before) = std::mem::replace(&mut host.deadline, next) {
-            self.deadlines.remove(&(before, slot));
-        }
-        self.deadlines.extend(next.map(|at| (at, slot)));
     }
 
     /// Whether a partition has one, or undecided batches of one.

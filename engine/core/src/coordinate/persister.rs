@@ -154,7 +154,7 @@ impl Persister {
                 let id = cx.next_call();
                 self.local.insert(id, call);
                 let asked = StateCall { partition, image, request: Request::clone(&request) };
-                cx.send(cx.route(partition), Message::ShareCoordinator(id, Box::new(asked)));
+                cx.call_owner(partition, id, Message::ShareCoordinator(id, Box::new(asked)));
             }
         }
     }

@@ -153,7 +153,7 @@ impl Verifier {
                 self.local.insert(call, (producer, add.partitions.len()));
                 let asked =
                     TransactionCall { partition, image, request: question::local_request(add) };
-                cx.send(cx.route(partition), Message::Transaction(call, Box::new(asked)));
+                cx.call_owner(partition, call, Message::Transaction(call, Box::new(asked)));
             }
         }
         0
@@ -235,6 +235,12 @@ impl Verifier {
             self.timers.remove(&(before, producer));
         }
         self.timers.extend(at.map(|at| (at, producer)));
+    }
+
+    /// Whether a write to a partition waits here.
+    pub(crate) fn has_write(&self, partition: TopicPartition) -> bool {
+        let mut writes = self.queues.values().flat_map(|queue| &queue.writes);
+        writes.any(|(write, _)| write.is_to(partition))
     }
 
     pub(crate) fn awaits(&self, call: CallId) -> bool {

@@ -71,6 +71,13 @@ impl Write {
         }
     }
 
+    pub(super) fn is_to(&self, partition: TopicPartition) -> bool {
+        match &self.content {
+            Content::Batches(batches) => batches.iter().any(|one| one.partition == partition),
+            Content::Offsets(asked) => asked.partition == partition,
+        }
+    }
+
     /// Bytes that it holds.
     pub(super) fn weight(&self) -> usize {
         let content = match &self.content {

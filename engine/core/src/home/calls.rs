@@ -17,12 +17,15 @@ pub(super) struct OpenCall {
     pub(super) ticket: Ticket,
     /// Which parts of the request it asks for.
     pub(super) indexes: Vec<u32>,
+    /// Where it has gone after a wait at a gate.
+    redirected: Option<ShardId>,
 }
 
 /// Calls to one shard.
 #[derive(Debug)]
 struct Line {
-    credits: u32,
+    /// Negative while it is overdrawn.
+    credits: i64,
     waiting: VecDeque<(CallId, Call)>,
 }
 
@@ -41,7 +44,7 @@ pub(super) struct Calls {
 
 impl Calls {
     pub(super) fn new(shards: u16) -> Calls {
-        let line = || Line { credits: CREDITS, waiting: VecDeque::new() };
+        let line = || Line { credits: CREDITS.into(), waiting: VecDeque::new() };
         let lines = (0..shards).map(|_| line()).collect();
         Calls {
             open: Map::default(),
@@ -60,13 +63,13 @@ impl Calls {
         cx: &mut Context<'_>,
     ) -> CallId {
         let id = cx.next_call();
-        self.open.insert(id, OpenCall { ticket, indexes });
+        self.open.insert(id, OpenCall { ticket, indexes, redirected: None });
         id
     }
 
     /// Gives the name of an earlier call, whose owner still watches, to these parts of a request.
     pub(super) fn reopen(&mut self, id: CallId, ticket: Ticket, indexes: Vec<u32>) {
-        self.open.insert(id, OpenCall { ticket, indexes });
+        self.open.insert(id, OpenCall { ticket, indexes, redirected: None });
     }
 
     pub(super) fn get(&self, id: CallId) -> Option<&OpenCall> {
@@ -84,11 +87,30 @@ impl Calls {
             return cx.send(to, Message::Call(id, call));
         }
         let Some(line) = self.lines.get_mut(usize::from(to.0)) else { return };
-        if line.credits == 0 {
+        if line.credits <= 0 {
             return line.waiting.push_back((id, call));
         }
         line.credits -= 1;
         cx.send(to, Message::Call(id, call));
+    }
+
+    /// Sends all calls that wait for a shard's credits.
+    pub(super) fn overdraw(&mut self, to: ShardId, cx: &mut Context<'_>) {
+        let line = &mut self.lines[usize::from(to.0)];
+        for (id, call) in line.waiting.drain(..) {
+            line.credits -= 1;
+            cx.send(to, Message::Call(id, call));
+        }
+    }
+
+    /// Notes where a call has gone from its gate. Returns whether anybody waits for it.
+    pub(super) fn redirect(&mut self, id: CallId, to: ShardId) -> bool {
+        self.open.get_mut(&id).map(|call| call.redirected = Some(to)).is_some()
+    }
+
+    /// The shard that has a call which was meant for `to`, unless the call is closed.
+    pub(super) fn target(&self, to: ShardId, id: CallId) -> Option<ShardId> {
+        self.open.get(&id).map(|call| call.redirected.unwrap_or(to))
     }
 
     /// Calls this shard itself in a turn to come: one call of many.
@@ -114,7 +136,7 @@ impl Calls {
     /// A credit is back: what waits for it goes.
     fn return_credit(&mut self, from: ShardId, cx: &mut Context<'_>) {
         let Some(line) = self.lines.get_mut(usize::from(from.0)) else { return };
-        match line.waiting.pop_front() {
+        match line.waiting.pop_front_if(|_| line.credits >= 0) {
             Some((id, call)) => cx.send(from, Message::Call(id, call)),
             None => line.credits += 1,
         }
@@ -122,8 +144,9 @@ impl Calls {
 
     /// Nobody waits for a call any more: the owner is told, if it knows of it.
     pub(super) fn cancel(&mut self, to: ShardId, id: CallId, cx: &mut Context<'_>) {
-        let is_answered = self.close(id).is_none();
-        if !is_answered && !self.withdraw(to, id) {
+        let Some(call) = self.close(id) else { return };
+        let to = call.redirected.unwrap_or(to);
+        if !self.withdraw(to, id) {
             cx.send(to, Message::Cancel(id));
         }
     }
@@ -155,7 +178,7 @@ impl Calls {
 
     /// Calls that are not answered, those that wait for a credit, and credits that are not back.
     pub(super) fn held(&self) -> usize {
-        let out = |line: &Line| (CREDITS - line.credits) as usize + line.waiting.len();
+        let out = |line: &Line| (i64::from(CREDITS) - line.credits) as usize + line.waiting.len();
         self.open.len() + self.deferred.len() + self.lines.iter().map(out).sum::<usize>()
     }
 }

@@ -27,7 +27,8 @@ impl Home {
         let asked = self.split(ticket, parts, |part| part.partition, cx);
         let calls = asked.iter().map(|(to, id, _)| (*to, *id)).collect();
         for (to, id, asked) in asked {
-            cx.send(to, Message::Call(id, Call::Delete(asked)));
+            let to = (to, asked[0].partition);
+            self.send_gated(to, (id, Message::Call(id, Call::Delete(asked))), false, cx);
         }
         self.deadlines.insert((*deadline, ticket));
         let parts = Answers::new(parts.len());

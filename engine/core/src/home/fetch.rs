@@ -41,6 +41,10 @@ enum Watch {
 }
 
 impl FetchJoin {
+    pub(super) fn request(&self) -> &Fetch {
+        &self.fetch
+    }
+
     /// Bytes with which it is answered at once, as an owner is told: late, whatever there is.
     fn enough(&self, now: Now) -> u32 {
         if self.fetch.deadline <= now.instant { 0 } else { self.fetch.min_bytes.max(1) }

@@ -4,6 +4,7 @@
 mod calls;
 mod delete;
 mod fetch;
+mod handovers;
 mod releases;
 mod retries;
 mod share;
@@ -19,6 +20,7 @@ use crate::io::message::{Answer, Call, METADATA_SHARD, Message};
 use crate::io::request::{
     Acks, Append, AppendError, Appended, Described, FoundOffset, Lookup, Move, Reply, Request,
 };
+use crate::io::verify::Verify;
 use crate::log::ReadError;
 use crate::map::Map;
 use crate::metadata::Command;
@@ -26,6 +28,7 @@ use crate::partition::Partitions;
 use calls::{Calls, OpenCall};
 use delete::DeleteJoin;
 use fetch::FetchJoin;
+use handovers::{Repeats, by_gate};
 use retries::Retries;
 use share::Shares;
 use standing::Standing;
@@ -41,7 +44,7 @@ enum Join {
     Describe(Answers<Result<Described, ReadError>>),
     Move(Answers<Result<(), ReadError>>),
     Producers,
-    Verify,
+    Verify(Verify),
     Delete(DeleteJoin),
     Fetch(FetchJoin),
     /// The controller's answer to this call.
@@ -53,6 +56,7 @@ enum Join {
 /// A lookup that is not answered.
 #[derive(Debug)]
 struct LookupJoin {
+    wanted: Vec<Lookup>,
     parts: Answers<Result<FoundOffset, ReadError>>,
     /// Its calls, to whom.
     calls: Vec<(ShardId, CallId)>,
@@ -64,6 +68,7 @@ pub(crate) struct Home {
     joins: Map<Ticket, Join>,
     calls: Calls,
     retries: Retries,
+    repeats: Repeats,
     shares: Shares,
     standing: Standing,
     /// Long polls, deletions and produces that have timed out, by when they must be answered.
@@ -79,6 +84,7 @@ impl Home {
             joins,
             calls: Calls::new(shards),
             retries: Retries::default(),
+            repeats: Repeats::default(),
             shares: Shares::default(),
             standing: Standing::default(),
             deadlines,
@@ -106,11 +112,7 @@ impl Home {
             Request::Survey(from) => cx.reply(ticket, partitions.survey(from, cx)),
             Request::ClusterFacts | Request::HighWatermarks(..) => unreachable!("the shard's own"),
             Request::Producers(partition) => self.list_producers(ticket, partition, cx),
-            Request::Verify(verify) => {
-                let id = self.calls.open(ticket, Vec::new(), cx);
-                self.joins.insert(ticket, Join::Verify);
-                cx.send(cx.route(verify.partition), Message::Call(id, Call::Verify(verify)));
-            }
+            Request::Verify(verify) => self.verify(ticket, verify, cx),
             Request::Delete(delete) => self.delete(ticket, &delete, cx),
             Request::Metadata(command) => self.command(ticket, command, cx),
             Request::Forward(envelope) => {
@@ -149,13 +151,15 @@ impl Home {
             }
             return;
         }
-        if let Some(to) = sole_owner(&parts, cx) {
+        if cx.gates.is_empty()
+            && let Some(to) = sole_owner(&parts, cx)
+        {
             let count = parts.len();
             let id = self.call_append(ticket, to, (Vec::new(), parts), cx);
             self.joins.insert(ticket, Join::WholeProduce(to, id, count));
             return;
         }
-        let owners = by_owner(parts.iter().map(|part| part.partition), cx);
+        let owners = by_gate(parts.iter().map(|part| part.partition), cx);
         let (answers, mut sent) = (Answers::new(parts.len()), Vec::new());
         let mut parts: Vec<Option<Append>> = parts.into_iter().map(Some).collect();
         for (to, indexes) in owners {
@@ -186,10 +190,12 @@ impl Home {
         cx: &mut Context<'_>,
     ) -> CallId {
         let id = self.calls.open(ticket, indexes, cx);
-        self.send_append(to, id, parts, cx);
+        let (to, takes_credit) = ((to, parts[0].partition), !self.is_in_cluster);
+        self.send_gated(to, (id, Message::Call(id, Call::Append(parts))), takes_credit, cx);
         id
     }
 
+    /// Sends batches with `acks=0`. They need no gate, since their refusal is retried.
     fn send_append(&mut self, to: ShardId, id: CallId, parts: Vec<Append>, cx: &mut Context<'_>) {
         match self.is_in_cluster {
             true => cx.send(to, Message::Call(id, Call::Append(parts))),
@@ -221,8 +227,14 @@ impl Home {
         for (to, id, asked) in asked {
             self.calls.send(to, id, Call::Lookup(asked), cx);
         }
-        let parts = Answers::new(parts.len());
-        self.joins.insert(ticket, Join::Lookup(LookupJoin { parts, calls }));
+        let join = LookupJoin { parts: Answers::new(parts.len()), wanted: parts, calls };
+        self.joins.insert(ticket, Join::Lookup(join));
+    }
+
+    fn verify(&mut self, ticket: Ticket, verify: Verify, cx: &mut Context<'_>) {
+        let id = self.calls.open(ticket, Vec::new(), cx);
+        self.joins.insert(ticket, Join::Verify(verify));
+        cx.send(cx.route(verify.partition), Message::Call(id, Call::Verify(verify)));
     }
 
     fn describe(&mut self, ticket: Ticket, parts: &[TopicPartition], cx: &mut Context<'_>) {
@@ -230,7 +242,8 @@ impl Home {
             return cx.reply(ticket, Reply::Describe(Vec::new()));
         }
         for (to, id, asked) in self.split(ticket, parts, |part| *part, cx) {
-            self.calls.send(to, id, Call::Describe(asked), cx);
+            let to = (to, asked[0]);
+            self.send_gated(to, (id, Message::Call(id, Call::Describe(asked))), true, cx);
         }
         self.joins.insert(ticket, Join::Describe(Answers::new(parts.len())));
     }
@@ -240,7 +253,8 @@ impl Home {
             return cx.reply(ticket, Reply::Move(Vec::new()));
         }
         for (to, id, asked) in self.split(ticket, parts, |part| part.partition, cx) {
-            self.calls.send(to, id, Call::Move(asked), cx);
+            let to = (to, asked[0].partition);
+            self.send_gated(to, (id, Message::Call(id, Call::Move(asked))), true, cx);
         }
         self.joins.insert(ticket, Join::Move(Answers::new(parts.len())));
     }
@@ -248,7 +262,8 @@ impl Home {
     fn list_producers(&mut self, ticket: Ticket, partition: TopicPartition, cx: &mut Context<'_>) {
         let id = self.calls.open(ticket, Vec::new(), cx);
         self.joins.insert(ticket, Join::Producers);
-        self.calls.send(cx.route(partition), id, Call::Producers(partition), cx);
+        let to = (cx.route(partition), partition);
+        self.send_gated(to, (id, Message::Call(id, Call::Producers(partition))), true, cx);
     }
 
     /// What each owner is to be asked of a request, with a name for the call.
@@ -259,7 +274,7 @@ impl Home {
         partition: fn(&Q) -> TopicPartition,
         cx: &mut Context<'_>,
     ) -> Vec<(ShardId, CallId, Vec<Q>)> {
-        let owners = by_owner(parts.iter().map(partition), cx);
+        let owners = by_gate(parts.iter().map(partition), cx);
         let calls = owners.into_iter().map(|(to, indexes)| {
             let asked = indexes.iter().map(|index| parts[*index as usize]).collect();
             (to, self.calls.open(ticket, indexes, cx), asked)
@@ -283,7 +298,7 @@ impl Home {
         let id = self.calls.open(ticket, Vec::new(), cx);
         let to = cx.route(partition);
         self.joins.insert(ticket, Join::Coordinator(to, id));
-        cx.send(to, message(id));
+        self.send_gated((to, partition), (id, message(id)), false, cx);
     }
 
     /// An owner, a coordinator or the controller has answered a call.
@@ -307,6 +322,9 @@ impl Home {
         ) || (self.is_in_cluster && matches!(answer, Answer::Append(_)));
         if from != cx.shard && !free {
             self.calls.on_answered(from, id, cx);
+        }
+        if self.repeat_if_moved(from, id, &answer, cx) {
+            return;
         }
         match answer {
             Answer::Append(results) if self.retries.awaits(id) => {
@@ -332,7 +350,7 @@ impl Home {
 
     /// An owner has answered its parts of a request; with the last one the request is.
     fn join_parts(&mut self, id: CallId, answer: Answer, cx: &mut Context<'_>) {
-        let Some(OpenCall { ticket, indexes }) = self.calls.close(id) else { return };
+        let Some(OpenCall { ticket, indexes, .. }) = self.calls.close(id) else { return };
         let reply = match (self.joins.get_mut(&ticket), answer) {
             (Some(Join::Produce(parts, _)), Answer::Append(results)) => {
                 parts.put_all(&indexes, results).then(|| Reply::Produce(parts.take()))
@@ -379,9 +397,10 @@ impl Home {
             Some(Join::Coordinator(to, id)) => self.calls.cancel(to, id, cx),
             Some(Join::Delete(delete)) => self.end_delete(ticket, &delete, cx),
             Some(Join::WholeProduce(..) | Join::Describe(_) | Join::Move(_) | Join::Producers)
-            | Some(Join::Verify) => {}
+            | Some(Join::Verify(_)) => {}
             None => {
                 self.retries.cancel(ticket);
+                self.repeats.cancel(ticket);
                 self.shares.cancel(ticket, cx);
             }
         }
@@ -405,6 +424,7 @@ impl Home {
     /// Time has passed: long polls may be late, and calls that were put off go.
     pub(crate) fn on_tick(&mut self, cx: &mut Context<'_>) {
         self.expire(cx);
+        self.resume(cx);
         self.calls.on_tick(cx);
         self.shares.on_tick(cx);
         self.standing.on_tick(cx);
@@ -419,6 +439,7 @@ impl Home {
             polls,
             self.calls.next_deadline(),
             self.retries.next_deadline(),
+            self.repeats.next_deadline(),
             self.shares.next_deadline(),
             self.standing.next_deadline(),
         ]
@@ -429,7 +450,7 @@ impl Home {
 
     /// Requests that are not answered with the deadlines of long polls, and what calls hold.
     pub(crate) fn held(&self) -> (usize, usize) {
-        let others = self.retries.held() + self.shares.held();
+        let others = self.retries.held() + self.repeats.held() + self.shares.held();
         (self.joins.len() + self.deadlines.len() + others, self.calls.held())
     }
 }

@@ -336,6 +336,7 @@ impl Join {
     fn pause(&mut self) -> bool {
         let is_moved = match &mut self.reply {
             ShareReply::Acknowledged(results) => results.contains(&Err(MOVED)),
+            ShareReply::Described(results) => results.iter().any(|one| matches!(one, Err(MOVED))),
             ShareReply::Acquired(results) if self.retries < RETRIES => {
                 let mut is_moved = false;
                 for result in results.iter_mut().filter(|result| matches!(result, Err(MOVED))) {

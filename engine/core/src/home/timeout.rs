@@ -22,8 +22,8 @@ impl Home {
             None => return self.shares.expire(ticket, cx),
         };
         assert!(self.is_in_cluster, "a single node's produce has no timeout");
-        for (to, id) in calls.into_iter().filter(|(_, id)| self.calls.get(*id).is_some()) {
-            cx.send(to, Message::Cancel(id));
+        for (to, id) in calls {
+            self.calls.target(to, id).into_iter().for_each(|to| cx.send(to, Message::Cancel(id)));
         }
         self.deadlines.insert((cx.now.instant.plus_ms(COLLECT_MS), ticket));
     }

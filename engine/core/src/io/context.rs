@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use crate::id::{BrokerEpoch, CallId, EffectId, Now, ShardId, Ticket, TopicPartition};
 use crate::io::effect::{Effects, FileAction, FileEffect, Notice};
+use crate::io::gates::{Caller, Gates, HeldCall};
 use crate::io::handover::{HandoverMessage, HandoverStep};
 use crate::io::loan::ToLender;
 use crate::io::message::{METADATA_SHARD, Message};
@@ -34,6 +35,8 @@ pub(crate) struct Context<'a> {
     pub(crate) fx: &'a mut Effects,
     /// Messages of the shard to itself, taken in when the event that caused them has been.
     pub(crate) own: VecDeque<Message>,
+    /// The calls that wait for handovers.
+    pub(crate) gates: Gates,
     /// The names that were given last.
     pub(crate) names: Names,
 }
@@ -69,6 +72,16 @@ impl Context<'_> {
     /// The shard that gets the requests for a partition: its owner, as far as this one knows.
     pub(crate) fn route(&self, partition: TopicPartition) -> ShardId {
         self.placement.owner(partition)
+    }
+
+    /// Sends a call that takes no credit to the owner of its one partition, now or after a
+    /// handover.
+    pub(crate) fn call_owner(&mut self, partition: TopicPartition, id: CallId, message: Message) {
+        if self.gates.has(partition) {
+            let call = HeldCall { caller: Caller::Machine, id, message };
+            return self.gates.hold(partition, call, self.now.instant);
+        }
+        self.send(self.route(partition), message);
     }
 
     /// Sends a step of a handover, which waits until the receiver has this shard's metadata.

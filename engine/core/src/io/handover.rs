@@ -1,6 +1,7 @@
 //! The messages with which a log passes between two shards of one directory
 //! (docs/design/placement.md).
 
+use std::any::Any;
 use std::sync::Arc;
 
 use crate::id::{LeaderEpoch, ShardId, TopicPartition};
@@ -35,11 +36,31 @@ pub enum HandoverMessage {
     },
 }
 
+/// A message about the gates at which calls wait for handovers.
+#[derive(Clone, Debug)]
+pub enum GateMessage {
+    /// To every shard, from the one that has these logs, with a number that grows.
+    Close(Arc<[TopicPartition]>, Closure, u64),
+    /// The reply, with that number. No call that the gates would hold follows it.
+    Closed(u64),
+    /// To every shard: the handovers for which this shard has closed these gates are over.
+    Open(Arc<[TopicPartition]>, ShardId),
+}
+
+/// The calls that a gate holds. It holds no read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Closure {
+    /// Clients' writes to transactions. The earlier ones may need markers before they can end.
+    Transactions,
+    /// All.
+    All,
+}
+
 /// A step of one partition's handover.
 #[derive(Clone, Debug)]
 pub enum HandoverStep {
     /// To the next owner: serve this log.
-    Log(Box<SettledLog>, LeaderEpoch, Receipt, Origin),
+    Log(Box<SettledLog>, LeaderEpoch, Receipt, Origin, Baggage),
     /// To the previous owner: its manifest no longer needs the log.
     Recorded(Receipt),
     /// To the default owner: the log and its files are removed, so it may create another.
@@ -53,6 +74,22 @@ pub struct Origin {
     pub(crate) default_owner: ShardId,
     /// Whether an order sends it, and not the pins.
     pub(crate) is_ordered: bool,
+}
+
+/// The state that a log's leader and coordinator take to the next shard. Its type belongs to
+/// higher layers.
+#[derive(Clone, Debug)]
+pub struct Baggage(Arc<dyn Any + Send + Sync>);
+
+impl Baggage {
+    pub(crate) fn pack<T: Any + Send + Sync>(contents: T) -> Baggage {
+        Baggage(Arc::new(contents))
+    }
+
+    pub(crate) fn unpack<T: Any + Send + Sync>(self) -> T {
+        let contents = self.0.downcast().expect("it was packed with this type");
+        Arc::into_inner(contents).expect("a log is in one message")
+    }
 }
 
 /// Identifies one handover among those of its sender.
@@ -79,6 +116,6 @@ pub enum Delay {
     Offline,
     /// It is being moved to another directory.
     Moving,
-    /// Acknowledgements, an ISR change, transaction markers or a compaction have not ended.
+    /// Requests, a flush, an ISR change, transaction markers or a compaction have not ended.
     Busy,
 }

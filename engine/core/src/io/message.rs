@@ -13,7 +13,7 @@ use crate::id::{BrokerEpoch, CallId, Offset, ShardId, TopicId, TopicPartition};
 use crate::io::balance::BalanceMessage;
 use crate::io::disk::Intake;
 use crate::io::download::DownloadMessage;
-use crate::io::handover::HandoverMessage;
+use crate::io::handover::{GateMessage, HandoverMessage};
 use crate::io::lifecycle::LifecycleMessage;
 use crate::io::loan::{FromLender, ToLender};
 use crate::io::moving::MoveStep;
@@ -81,6 +81,8 @@ pub enum Message {
     MoveDone(Result<(), String>),
     /// About logs that pass between the shards of a directory.
     Handover(HandoverMessage),
+    /// About the gates at which calls wait for those logs.
+    Gate(GateMessage),
     /// About the loads of the shards.
     Balance(BalanceMessage),
     /// About the key buffer and the rates of compaction and moves (to shard 0).

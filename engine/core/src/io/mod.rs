@@ -14,6 +14,7 @@ pub mod event;
 mod failure;
 pub mod fitness;
 pub mod followers;
+pub(crate) mod gates;
 pub mod handover;
 pub mod job;
 pub mod lifecycle;

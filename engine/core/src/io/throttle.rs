@@ -280,6 +280,7 @@ mod tests {
                     now: Now { instant: Instant(0).plus_ms(ms), ..Now::default() },
                     fx: &mut Effects::default(),
                     own: Default::default(),
+                    gates: Default::default(),
                     names: Default::default(),
                 };
                 for (from, spent) in arrived.iter().filter(|(from, _)| *from != shard) {

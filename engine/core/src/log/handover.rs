@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use crate::id::Offset;
 use crate::log::{DeletedFile, Log, LogImage};
+use crate::producer::Awaited;
 
 /// The state of a log that has no write in flight and no unreleased journal entry.
 #[derive(Clone, Debug)]
@@ -17,7 +18,7 @@ pub struct SettledLog {
 }
 
 /// The state of a log that no manifest has, and that its next shard needs.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct Unrecorded {
     /// The log start offset once the pending deletions are recorded.
     log_start: Offset,
@@ -25,6 +26,8 @@ pub struct Unrecorded {
     tiered_start: Option<Offset>,
     /// The last compaction generation in use. A file of that generation may await removal.
     generation: u32,
+    /// The refused batches. A handover adds none, so producers need not confirm their order.
+    awaited: Awaited,
 }
 
 impl Log {
@@ -37,9 +40,10 @@ impl Log {
         let (log_start, generation) = (self.pending_start(), self.cleaning.last);
         let tiered_start = self.next_start.tiered;
         self.keep_start();
+        let awaited = std::mem::take(image.producers.awaited_mut());
         SettledLog {
             image,
-            unrecorded: Unrecorded { log_start, tiered_start, generation },
+            unrecorded: Unrecorded { log_start, tiered_start, generation, awaited },
             deleted,
         }
     }
@@ -49,6 +53,7 @@ impl Log {
         self.delete_before(unrecorded.log_start);
         self.next_start.tiered = unrecorded.tiered_start;
         self.cleaning.last = unrecorded.generation;
+        *self.producers.awaited_mut() = unrecorded.awaited;
     }
 }
 

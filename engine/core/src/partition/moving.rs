@@ -5,10 +5,10 @@ use std::sync::Arc;
 use crate::id::{ShardId, TopicPartition};
 use crate::invariant;
 use crate::io::context::Context;
-use crate::io::handover::Origin;
+use crate::io::handover::{Baggage, Origin};
 use crate::io::message::{Answer, Message, OwnerCall};
 use crate::io::notice::observer::ObserverNotice;
-use crate::io::request::Move;
+use crate::io::request::{Acks, Append, Move};
 use crate::log::{LogConfig, ReadError};
 use crate::partition::{Partition, PartitionNews, Partitions};
 use crate::placement::{Location, Placement};
@@ -92,11 +92,27 @@ impl Partitions {
         slots.map(|(slot, _)| (*slot, self.storage.partition_of(*slot))).collect()
     }
 
+    /// Whether a log could be frozen now. Its deletions must have ended, since they would stall.
+    pub(crate) fn may_freeze(&mut self, slot: LogSlot) -> bool {
+        let Partition { cuts, deleting, .. } = &self.all[&slot];
+        let is_busy = !cuts.is_empty() || !deleting.is_empty() || self.is_isr_changing(slot);
+        !is_busy && self.storage.may_freeze(slot)
+    }
+
+    /// Whether a client's batch has arrived for a log, and is not appended yet. Batches with
+    /// `acks=0` and those of a follower pass no gate, and come again if they are refused.
+    pub(crate) fn has_unappended(&self, slot: LogSlot) -> bool {
+        let (held, partition) = (&self.all[&slot], self.storage.partition_of(slot));
+        let is_gated =
+            |one: &Append| one.partition == partition && !matches!(one.acks, Acks::None { .. });
+        let parked = held.parked.iter().map(|(append, _)| append);
+        !held.replica.follows() && parked.chain(self.pieces.appends()).any(is_gated)
+    }
+
     /// Stops the appends to a log and the fetches of its follower; reads go on. Returns `false`,
     /// and does nothing, if the log is busy.
     pub(crate) fn freeze(&mut self, slot: LogSlot, cx: &mut Context<'_>) -> bool {
-        let is_busy = !self.all[&slot].cuts.is_empty() || self.is_isr_changing(slot);
-        if is_busy || !self.storage.freeze(slot) {
+        if !self.may_freeze(slot) || !self.storage.freeze(slot) {
             return false;
         }
         self.update_role(self.storage.partition_of(slot), cx);
@@ -108,8 +124,8 @@ impl Partitions {
         self.update_role(self.storage.partition_of(slot), cx);
     }
 
-    /// Whether the controller may have an ISR that the metadata lack. The next shard's leader
-    /// starts from the metadata, and would not wait for all of that ISR.
+    /// Whether the controller may have an ISR that the metadata lack. Its response would not reach
+    /// the next shard.
     fn is_isr_changing(&self, slot: LogSlot) -> bool {
         let Replica::Leader(leader) = &self.all[&slot].replica else { return false };
         let state = self.placement.image().partition(self.storage.partition_of(slot));
@@ -125,11 +141,18 @@ impl Partitions {
         !has_waiters && !self.is_isr_changing(slot) && !self.storage.has_file_work(slot)
     }
 
+    /// Gives up the leader of a drained log, with its knowledge of the followers.
+    pub(crate) fn take_leader(&mut self, slot: LogSlot) -> Replica {
+        let replica = &mut self.all.get_mut(&slot).expect("it has a log").replica;
+        replica.leader_mut().into_iter().for_each(|leader| leader.forget_timer());
+        if replica.leads() { std::mem::take(replica) } else { Replica::Idle }
+    }
+
     /// Sends a drained log to another shard. Returns the segments and producers that were copied.
     pub(crate) fn hand_over(
         &mut self,
         slot: LogSlot,
-        to: (ShardId, Origin),
+        to: (ShardId, Origin, Baggage),
         cx: &mut Context<'_>,
     ) -> usize {
         let partition = self.storage.partition_of(slot);
@@ -144,13 +167,14 @@ impl Partitions {
         self.storage.send_log(slot, to, cx)
     }
 
-    /// Serves the log that the storage has received. It has no role yet.
-    pub(crate) fn serve_received(&mut self, slot: LogSlot) {
+    /// Serves the log that the storage has received. Its role is yet to be checked.
+    pub(crate) fn serve_received(&mut self, slot: LogSlot, replica: Replica) {
         let partition = self.storage.partition_of(slot);
         let is_new = self.slots.insert(partition, slot).is_none();
         invariant::check(partition, is_new, || "two shards have its log".to_owned());
-        self.all.insert(slot, Partition::default());
+        self.all.insert(slot, Partition { replica, ..Partition::default() });
         self.resume_replicated(slot, partition);
+        self.announce_role(slot);
     }
 
     /// Forgets the logs that have left, unless a read of one may be in flight. Returns whether it

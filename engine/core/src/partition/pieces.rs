@@ -27,6 +27,11 @@ impl Pieces {
         self.due
     }
 
+    /// The appends that wait.
+    pub(super) fn appends(&self) -> impl Iterator<Item = &Append> {
+        self.appends.iter().map(|(_, append)| append)
+    }
+
     /// Takes back the parked appends of a mirror that are too many for one step, and returns them.
     pub(super) fn take_excess<'a>(
         &'a mut self,

@@ -122,9 +122,18 @@ impl Partitions {
                 }
                 _ => log.plan(*want).map_err(located)?,
             },
-            _ => return Err(ReadError::NotLeader),
+            _ => return Err(self.why_unserved(slot, sender)),
         };
         Ok((slot, plan, admitted))
+    }
+
+    /// The error of a reader whom the replica's role does not serve. A follower has no role while
+    /// its log is handed over.
+    fn why_unserved(&self, slot: LogSlot, sender: &Reader) -> ReadError {
+        match matches!(sender, Reader::AnyReplica { .. }) && self.storage.is_leaving(slot) {
+            true => ReadError::Moved,
+            false => ReadError::NotLeader,
+        }
     }
 
     fn plan_for_follower(

@@ -348,6 +348,11 @@ impl Leader {
         self.timer.is_none_or(|timer| at < timer).then(|| *self.timer.insert(at))
     }
 
+    /// The leader goes to another shard, and its timer stays behind.
+    pub(crate) fn forget_timer(&mut self) {
+        self.timer = None;
+    }
+
     /// The timer that was set for `at` has expired. Proposes to remove the followers that lag, or
     /// repeats a failed proposal.
     pub(crate) fn on_timer(&mut self, at: Instant, view: &View<'_>) -> Option<IsrChange> {

@@ -1,6 +1,6 @@
 //! Hands a shard's logs to other shards when pins or orders say so (docs/design/placement.md):
 //!
-//! misplaced → frozen → flushed and drained → sent
+//! misplaced → gates closed → frozen → flushed and drained → sent
 //!
 //! Shards apply the metadata at different times, and may skip versions. So they agree on nothing: a
 //! log is on exactly one shard or in one message, and that shard decides alone where it goes next.
@@ -8,28 +8,32 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::delivery::Delivery;
 use crate::id::{Instant, ShardId, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::Notice;
-use crate::io::handover::{Delay, HandoverMessage, ORDER_MS, Origin, PinNotice};
+use crate::io::handover::{Closure, Delay, HandoverMessage, ORDER_MS, Origin, PinNotice};
 use crate::io::message::Message;
 use crate::metadata::image::Pins;
 use crate::partition::Partitions;
 use crate::placement::Placement;
+use crate::shard::gatekeeper::{Closing, Gatekeeper};
+use crate::shard::users::Users;
 use crate::storage::LogSlot;
 
 /// Logs whose owners one turn looks up.
 const LOOKS: usize = if cfg!(test) { 4 } else { 1_024 };
 
-/// Logs that are frozen at a time. As many share a barrier and a manifest write.
-const FROZEN: usize = if cfg!(test) { 2 } else { 64 };
+/// Handovers that are under way at a time. As many share a barrier and a manifest write.
+const UNDERWAY: usize = if cfg!(test) { 2 } else { 64 };
 
 /// A turn sends or receives no further log after so many segments and producers.
 pub(super) const COPIED: usize = 10_000;
 
-/// Milliseconds for which a flushed log stays frozen while it drains.
+/// Milliseconds for which a handover waits for work in flight, before its flush and after it.
 const DRAIN_MS: u64 = 1_000;
+
+/// Milliseconds for which it waits for the flush.
+const FLUSH_MS: u64 = 10_000;
 
 /// Milliseconds until a log that was busy for a moment is tried again.
 const BUSY_MS: u64 = 50;
@@ -48,7 +52,18 @@ const NOTICES: usize = 20;
 enum Stage {
     /// It is served, and in the queue with this time.
     Queued(Instant),
-    Frozen,
+    Underway,
+}
+
+/// What a handover waits for.
+#[derive(Clone, Copy, Debug)]
+enum Phase {
+    /// The calls that have passed its gates before they were closed so far.
+    Closing(Closure, Closing),
+    /// The flush. The log is frozen from here on.
+    Flushing,
+    /// Acknowledgements, and other work on the log.
+    Draining,
 }
 
 /// The logs of a shard that belong to other shards, and those that have come from one.
@@ -60,8 +75,9 @@ pub(super) struct Handovers {
     sweep: Option<LogSlot>,
     misplaced: BTreeMap<TopicPartition, Stage>,
     queue: BTreeSet<(Instant, TopicPartition)>,
-    /// With the end of the time to drain, once the log is flushed.
-    frozen: BTreeMap<TopicPartition, Option<Instant>>,
+    /// With the time at which the handover is given up for now.
+    underway: BTreeMap<TopicPartition, (Phase, Instant)>,
+    gatekeeper: Gatekeeper,
     /// The orders that are not carried out, with the times at which they lapse.
     orders: BTreeMap<TopicPartition, (ShardId, Instant)>,
     /// The logs that an order has brought here. They stay while the pins allow it.
@@ -83,7 +99,8 @@ impl Handovers {
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.sweep.is_none() && self.misplaced.is_empty() && self.unannounced.is_empty()
+        let is_announced = self.unannounced.is_empty() && self.gatekeeper.is_idle();
+        self.sweep.is_none() && self.misplaced.is_empty() && is_announced
     }
 
     pub(super) fn next_deadline(&self) -> Option<Instant> {
@@ -132,7 +149,7 @@ impl Handovers {
         self.consider(partition, partitions, cx);
     }
 
-    /// Drops the orders that are overdue. A frozen log is sent or postponed first.
+    /// Drops the orders that are overdue. One that is under way ends or is postponed first.
     fn drop_lapsed(&mut self, partitions: &mut Partitions, cx: &mut Context<'_>) {
         let lapsed = self.lapses().filter(|(_, at)| *at <= cx.now.instant);
         for (partition, _) in Vec::from_iter(lapsed) {
@@ -143,16 +160,17 @@ impl Handovers {
 
     fn lapses(&self) -> impl Iterator<Item = (TopicPartition, Instant)> {
         let all = self.orders.iter().map(|(partition, (_, at))| (*partition, *at));
-        all.filter(|(partition, _)| !self.frozen.contains_key(partition))
+        all.filter(|(partition, _)| !self.underway.contains_key(partition))
     }
 
     /// A log has come from another shard.
     pub(super) fn note_arrival(
         &mut self,
         partition: TopicPartition,
-        origin: Origin,
+        (from, origin): (ShardId, Origin),
         cx: &Context<'_>,
     ) {
+        self.gatekeeper.open(partition, from);
         if origin.is_ordered {
             self.ordered.insert(partition);
         }
@@ -183,8 +201,9 @@ impl Handovers {
         }
         if is_misplaced {
             self.enqueue(partition, cx.now.instant);
-        } else if let (Some(slot), true) = (slot, self.forget(partition)) {
-            partitions.unfreeze(slot, cx);
+        } else {
+            self.give_up(partition, partitions, cx);
+            self.forget(partition);
         }
         self.due = Some(cx.now.instant);
     }
@@ -194,12 +213,33 @@ impl Handovers {
         self.queue.insert((at, partition));
     }
 
-    /// A log is no longer misplaced. Returns whether it was frozen.
-    fn forget(&mut self, partition: TopicPartition) -> bool {
+    /// A log is no longer misplaced.
+    fn forget(&mut self, partition: TopicPartition) {
         if let Some(Stage::Queued(at)) = self.misplaced.remove(&partition) {
             self.queue.remove(&(at, partition));
         }
-        self.frozen.remove(&partition).is_some()
+        self.underway.remove(&partition);
+    }
+
+    /// Ends a handover that is under way, and lets the requests for the log go on.
+    fn give_up(
+        &mut self,
+        partition: TopicPartition,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        let Some((phase, _)) = self.underway.remove(&partition) else { return };
+        self.gatekeeper.open(partition, cx.shard);
+        if let (Phase::Flushing | Phase::Draining, Some(slot)) = (phase, partitions.slot(partition))
+        {
+            partitions.unfreeze(slot, cx);
+        }
+    }
+
+    /// A shard has closed gates.
+    pub(super) fn on_closed(&mut self, from: ShardId, number: u64, cx: &Context<'_>) {
+        self.gatekeeper.on_closed(from, number, cx);
+        self.due = Some(cx.now.instant);
     }
 
     fn toggle(&mut self, partition: TopicPartition) {
@@ -209,13 +249,10 @@ impl Handovers {
     }
 
     /// Takes the next steps. No log is sent unless the shard `is_applied`, between two deltas.
-    /// `is_coordinating` tells whether a log's coordinator waits for markers.
     pub(super) fn end_of_turn(
         &mut self,
         is_applied: bool,
-        is_coordinating: impl Fn(LogSlot) -> bool,
-        is_rebuilding: impl Fn(TopicPartition) -> bool,
-        delivery: &mut Delivery,
+        users: &mut Users<'_>,
         partitions: &mut Partitions,
         cx: &mut Context<'_>,
     ) {
@@ -231,19 +268,20 @@ impl Handovers {
             // An event ends a full disk, so this needs no deadline.
             self.pause(delay, partitions, cx);
         } else if is_applied {
-            self.freeze_next(is_rebuilding, partitions, cx);
-            self.send_drained(is_coordinating, delivery, partitions, cx);
-            let queued = self.queue.first().filter(|_| self.frozen.len() < FROZEN);
-            let drained = self.frozen.values().flatten().copied();
-            self.due = drained.chain(queued.map(|(at, _)| *at)).chain(self.due).min();
+            self.advance_all(users, partitions, cx);
+            self.begin_next(users, partitions, cx);
+            let queued = self.queue.first().filter(|_| self.underway.len() < UNDERWAY);
+            let limits = self.underway.values().map(|(_, until)| *until);
+            self.due = limits.chain(queued.map(|(at, _)| *at)).chain(self.due).min();
         }
         self.due = self.lapses().map(|(_, at)| at).chain(self.due).min();
         self.announce(cx);
+        self.gatekeeper.announce(cx);
     }
 
     /// Serves all logs here until the directory takes writes again.
     fn pause(&mut self, delay: Option<Delay>, partitions: &mut Partitions, cx: &mut Context<'_>) {
-        while let Some((&partition, _)) = self.frozen.first_key_value() {
+        while let Some((&partition, _)) = self.underway.first_key_value() {
             self.postpone(partition, cx.now.instant, partitions, cx);
         }
         if let (Some(delay), Some(&(_, partition))) = (delay, self.queue.first()) {
@@ -251,72 +289,99 @@ impl Handovers {
         }
     }
 
-    fn freeze_next(
-        &mut self,
-        is_rebuilding: impl Fn(TopicPartition) -> bool,
-        partitions: &mut Partitions,
-        cx: &mut Context<'_>,
-    ) {
+    fn begin_next(&mut self, users: &Users<'_>, partitions: &mut Partitions, cx: &mut Context<'_>) {
         let now = cx.now.instant;
-        for _ in self.frozen.len()..FROZEN {
+        for _ in self.underway.len()..UNDERWAY {
             let Some(&(_, partition)) = self.queue.first().filter(|(at, _)| *at <= now) else {
                 break;
             };
             self.queue.pop_first();
             let slot = partitions.slot(partition).expect("a misplaced partition has a log");
-            let rebuild = is_rebuilding(partition).then_some(Delay::Offline);
+            let rebuild = users.lanes.is_replacing(partition).then_some(Delay::Offline);
             if let Some(delay) = partitions.storage().log_delay(slot).or(rebuild) {
                 self.enqueue(partition, now.plus_ms(DELAY_MS));
                 self.report(partition, delay, cx);
-            } else if partitions.freeze(slot, cx) {
-                self.misplaced.insert(partition, Stage::Frozen);
-                self.frozen.insert(partition, None);
+            } else if partitions.may_freeze(slot) && !users.is_loading(slot) {
+                let phase = self.close(partition, Closure::Transactions);
+                self.misplaced.insert(partition, Stage::Underway);
+                self.underway.insert(partition, (phase, now.plus_ms(DRAIN_MS)));
             } else {
                 self.enqueue(partition, now.plus_ms(BUSY_MS));
             }
         }
     }
 
-    fn send_drained(
+    fn close(&mut self, partition: TopicPartition, closure: Closure) -> Phase {
+        Phase::Closing(closure, self.gatekeeper.close(partition, closure))
+    }
+
+    fn advance_all(
         &mut self,
-        is_coordinating: impl Fn(LogSlot) -> bool,
-        delivery: &mut Delivery,
+        users: &mut Users<'_>,
         partitions: &mut Partitions,
         cx: &mut Context<'_>,
     ) {
         let (now, mut copied) = (cx.now.instant, 0);
-        for partition in Vec::from_iter(self.frozen.keys().copied()) {
-            let slot = partitions.slot(partition).expect("a frozen partition has a log");
+        for partition in Vec::from_iter(self.underway.keys().copied()) {
+            let slot = partitions.slot(partition).expect("a misplaced partition has a log");
             let Some((to, origin)) = self.target(partition, cx) else {
                 // The sweep has not come to it yet.
                 self.consider(partition, partitions, cx);
                 continue;
             };
-            if partitions.storage().log_delay(slot).is_some() {
-                self.postpone(partition, now, partitions, cx);
-            } else if !partitions.storage().is_flushed(slot) {
-                continue;
-            } else if !partitions.is_drained(slot)
-                || is_coordinating(slot)
-                || !delivery.drain(partition)
+            if partitions.storage().log_delay(slot).is_some() || users.lanes.is_replacing(partition)
             {
-                let until = self.frozen.get_mut(&partition).expect("it is frozen");
-                if *until.get_or_insert(now.plus_ms(DRAIN_MS)) <= now {
+                self.postpone(partition, now, partitions, cx);
+            } else if !self.advance((partition, slot), users, partitions, cx) {
+                if self.underway[&partition].1 <= now {
                     self.postpone(partition, now.plus_ms(DELAY_MS), partitions, cx);
                     self.report(partition, Delay::Busy, cx);
                 }
             } else if copied >= COPIED {
                 self.due = Some(now);
             } else {
-                delivery.hand_over(partition, to, cx);
-                copied += partitions.hand_over(slot, (to, origin), cx);
+                let baggage = users.hand_over((partition, slot), to, partitions, cx);
+                copied += partitions.hand_over(slot, (to, origin, baggage), cx);
                 self.forget(partition);
                 self.note_departure(partition);
             }
         }
     }
 
-    /// Serves a frozen log again, and queues it for a later time.
+    /// Passes the phases whose waits are over. Returns whether the log can be sent.
+    fn advance(
+        &mut self,
+        (partition, slot): (TopicPartition, LogSlot),
+        users: &mut Users<'_>,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) -> bool {
+        let now = cx.now.instant;
+        loop {
+            let (phase, until) = self.underway[&partition];
+            let next = match phase {
+                Phase::Closing(_, closing) if !self.gatekeeper.is_confirmed(closing) => None,
+                Phase::Closing(Closure::Transactions, _) => (!users.verifier.has_write(partition))
+                    .then(|| (self.close(partition, Closure::All), until)),
+                Phase::Closing(Closure::All, _) => {
+                    let is_busy = partitions.has_unappended(slot) || users.is_coordinating(slot);
+                    (!is_busy && partitions.freeze(slot, cx))
+                        .then(|| (Phase::Flushing, now.plus_ms(FLUSH_MS)))
+                }
+                Phase::Flushing => (partitions.storage().is_flushed(slot))
+                    .then(|| (Phase::Draining, now.plus_ms(DRAIN_MS))),
+                Phase::Draining => {
+                    return partitions.is_drained(slot)
+                        && !users.is_coordinating(slot)
+                        && users.delivery.drain(partition);
+                }
+            };
+            let Some(next) = next else { return false };
+            self.underway.insert(partition, next);
+        }
+    }
+
+    /// Serves a log again, and queues it for a later time.
     fn postpone(
         &mut self,
         partition: TopicPartition,
@@ -324,9 +389,8 @@ impl Handovers {
         partitions: &mut Partitions,
         cx: &mut Context<'_>,
     ) {
-        self.frozen.remove(&partition);
+        self.give_up(partition, partitions, cx);
         self.enqueue(partition, until);
-        partitions.unfreeze(partitions.slot(partition).expect("a frozen partition has a log"), cx);
     }
 
     /// Reports a pin that is not met. An order just lapses.

@@ -109,9 +109,8 @@ impl Shard {
     }
 
     /// The same for another shard of its own directory.
-    #[must_use]
-    pub fn is_handing_over(&self) -> bool {
-        let is_idle = self.handovers.is_idle() && self.takeovers.is_idle();
+    fn is_handing_over(&self) -> bool {
+        let is_idle = self.handovers.is_idle() && self.takeovers.is_idle() && self.gates.is_empty();
         !is_idle || !self.partitions.storage().transfers().is_idle()
     }
 

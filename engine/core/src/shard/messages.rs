@@ -22,6 +22,7 @@ impl Shard {
             Message::Handover(message) => self.on_handover(from, message, cx),
             Message::Publish(delta, defaults) => self.on_publish(delta, defaults, cx),
             Message::Applied(version) => self.on_applied(from, version, cx),
+            Message::Gate(message) => self.on_gate(from, message, cx),
             Message::Registered(epoch) => self.on_registered(epoch, cx),
             Message::DirectoryOffline => self.on_directory_offline(from, cx),
             Message::ShardOffline => self.on_shard_offline(from, cx),
@@ -77,7 +78,6 @@ impl Shard {
         defaults: Arc<DefaultOwners>,
         cx: &mut Context<'_>,
     ) {
-        self.note_published(&delta.image);
         if self.applying.push(delta, defaults) {
             self.apply_piece(cx);
         }

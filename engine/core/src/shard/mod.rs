@@ -11,6 +11,7 @@ mod balance;
 mod changes;
 mod disk_reports;
 mod findings;
+mod gatekeeper;
 mod handover;
 pub mod holdings;
 pub mod label;
@@ -27,6 +28,7 @@ mod takeover;
 #[cfg(test)]
 mod tests;
 mod timers;
+mod users;
 
 use std::collections::VecDeque;
 use std::mem;
@@ -41,6 +43,7 @@ use crate::id::{Now, ShardId};
 use crate::io::context::{Context, Names};
 use crate::io::effect::Effects;
 use crate::io::event::Event;
+use crate::io::gates::Gates;
 use crate::io::message::Message;
 use crate::io::request::Request;
 use crate::io::setup::ShardSetup;
@@ -98,6 +101,7 @@ pub struct Shard {
     applying: Applying,
     handovers: Handovers,
     takeovers: Takeovers,
+    gates: Gates,
     registering: Registering,
     disk_reports: DiskReports,
     full_shards: FullShards,
@@ -154,7 +158,8 @@ impl Shard {
             is_clustered,
             applying,
             handovers: Handovers::new(setup.id, &placement),
-            takeovers: Takeovers::new(&setup.image),
+            takeovers: Takeovers::default(),
+            gates: Gates::default(),
             registering: Registering::new(setup.is_fenced, setup.registration),
             disk_reports,
             full_shards: FullShards::new(shards),
@@ -276,14 +281,15 @@ impl Shard {
         effects: &mut Effects,
         act: impl FnOnce(&mut Shard, &mut Context<'_>),
     ) {
-        let own = mem::take(&mut self.own);
+        let (own, gates) = (mem::take(&mut self.own), mem::take(&mut self.gates));
         let (placement, names) = (self.partitions.placement().clone(), self.names);
         let (shard, is_fenced) = (self.id, self.registering.is_fenced());
         let (broker_epoch, fx) = (self.registering.broker_epoch(), effects);
-        let cx = &mut Context { shard, placement, is_fenced, broker_epoch, now, fx, own, names };
+        let cx =
+            &mut Context { shard, placement, is_fenced, broker_epoch, now, fx, own, gates, names };
         act(self, cx);
         while self.route_next(cx) {}
-        self.own = mem::take(&mut cx.own);
+        (self.own, self.gates) = (mem::take(&mut cx.own), mem::take(&mut cx.gates));
         self.names = cx.names;
     }
 }

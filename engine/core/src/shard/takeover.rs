@@ -9,14 +9,14 @@ use std::sync::Arc;
 use crate::id::{Instant, LeaderEpoch, Now, ShardId, TopicId, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::Effects;
-use crate::io::handover::{HandoverMessage, HandoverStep, Receipt};
+use crate::io::handover::{Baggage, HandoverMessage, HandoverStep, Receipt};
 use crate::log::{LogConfig, SettledLog};
-use crate::metadata::Image;
-use crate::metadata::image::Pins;
+use crate::partition::Partitions;
 use crate::placement::{Location, Owners};
 use crate::shard::Shard;
 use crate::shard::apply::Change;
-use crate::shard::handover::COPIED;
+use crate::shard::handover::{COPIED, Handovers};
+use crate::shard::users::Users;
 
 /// Steps, or removed logs, that one turn handles.
 const PIECE: usize = if cfg!(test) { 3 } else { 256 };
@@ -36,10 +36,8 @@ struct Removal {
 }
 
 /// The handover steps that a shard has received, and the removals that it has to report.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Takeovers {
-    /// The pins of the last published metadata, which may not be applied yet.
-    published: Pins,
     /// Each step with its sender, partition and metadata version.
     inbox: VecDeque<(ShardId, TopicPartition, u64, HandoverStep)>,
     removals: VecDeque<Removal>,
@@ -49,11 +47,6 @@ pub(super) struct Takeovers {
 }
 
 impl Takeovers {
-    pub(super) fn new(image: &Image) -> Takeovers {
-        let (published, inbox, removals) = (image.pins().clone(), VecDeque::new(), VecDeque::new());
-        Takeovers { published, inbox, removals, has_stale_slots: false, due: None }
-    }
-
     pub(super) fn is_idle(&self) -> bool {
         self.inbox.is_empty() && self.removals.is_empty()
     }
@@ -64,13 +57,6 @@ impl Takeovers {
 }
 
 impl Shard {
-    /// Other shards may route by published pins before this one has applied them.
-    pub(super) fn note_published(&mut self, image: &Image) {
-        if std::mem::replace(&mut self.takeovers.published, image.pins().clone()) != *image.pins() {
-            self.partitions.storage_mut().transfers_mut().note_repin();
-        }
-    }
-
     pub(super) fn on_handover(
         &mut self,
         from: ShardId,
@@ -92,7 +78,7 @@ impl Shard {
     }
 
     /// Changes the owners that this shard and its driver route by.
-    fn reroute(&mut self, change: impl FnOnce(&mut Owners), cx: &mut Context<'_>) {
+    pub(super) fn reroute(&mut self, change: impl FnOnce(&mut Owners), cx: &mut Context<'_>) {
         let mut owners = cx.placement.owners().clone();
         change(&mut owners);
         cx.placement = Arc::new(cx.placement.with_owners(owners.clone()));
@@ -121,16 +107,21 @@ impl Shard {
             self.report_removals(cx);
         }
         self.takeovers.has_stale_slots &= !self.partitions.forget_moved();
-        let is_coordinating = |slot| self.transactions.awaits_markers(slot);
-        let is_rebuilding = |partition| self.lanes.is_replacing(partition);
-        self.handovers.end_of_turn(
-            is_applied,
-            is_coordinating,
-            is_rebuilding,
-            &mut self.delivery,
-            &mut self.partitions,
-            cx,
-        );
+        let (mut users, handovers, partitions) = self.split_users();
+        handovers.end_of_turn(is_applied, &mut users, partitions, cx);
+    }
+
+    /// The parts of the shard that a handover needs at once.
+    pub(super) fn split_users(&mut self) -> (Users<'_>, &mut Handovers, &mut Partitions) {
+        let users = Users {
+            groups: &mut self.groups,
+            transactions: &mut self.transactions,
+            share_states: &mut self.share_states,
+            delivery: &mut self.delivery,
+            verifier: &self.verifier,
+            lanes: &self.lanes,
+        };
+        (users, &mut self.handovers, &mut self.partitions)
     }
 
     fn take_steps(&mut self, cx: &mut Context<'_>) {
@@ -139,11 +130,11 @@ impl Shard {
             let next = self.takeovers.inbox.pop_front_if(|(.., version, _)| *version <= applied);
             let Some((from, partition, _, step)) = next else { return };
             match step {
-                HandoverStep::Log(log, epoch, receipt, origin) => {
-                    self.handovers.note_arrival(partition, origin, cx);
+                HandoverStep::Log(log, epoch, receipt, origin, baggage) => {
+                    self.handovers.note_arrival(partition, (from, origin), cx);
                     copied += log.image.segments.len() + log.image.producers.len();
                     let config = self.config_of(partition.topic, &mut config);
-                    self.receive((partition, config), (*log, epoch), (from, receipt), cx);
+                    self.receive((partition, config), (*log, epoch), (from, receipt), baggage, cx);
                 }
                 HandoverStep::Recorded(receipt) => {
                     self.partitions.storage_mut().on_confirmed(partition, receipt);
@@ -184,10 +175,11 @@ impl Shard {
         (partition, config): (TopicPartition, Arc<LogConfig>),
         log: (SettledLog, LeaderEpoch),
         sender: (ShardId, Receipt),
+        baggage: Baggage,
         cx: &mut Context<'_>,
     ) {
         let slot = self.partitions.storage_mut().receive_log((partition, config), log, sender);
-        self.partitions.serve_received(slot);
+        self.unpack(slot, baggage, cx);
         let has_left = match cx.placement.location(partition) {
             Location::Hosted(directory) => directory != cx.placement.directory_of(self.id),
             Location::Offline(_) => false,

@@ -14,6 +14,7 @@ impl Shard {
     pub fn next_deadline(&self) -> Option<Instant> {
         let parts = [
             self.home.next_deadline(),
+            self.gates.next_deadline(),
             self.groups.next_deadline(),
             self.transactions.next_deadline(),
             self.share_states.next_deadline(),

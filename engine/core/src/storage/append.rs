@@ -123,7 +123,6 @@ impl Storage {
         admission: Admission,
         cx: &mut Context<'_>,
     ) -> Result<Option<Appending>, AppendError> {
-        self.follow_repins(slot);
         let result = match append.decided.verification {
             // No coordinator is asked about a log that takes no batch.
             Verification::PutOff => Err(match self.log(slot) {

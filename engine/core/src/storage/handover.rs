@@ -9,7 +9,7 @@ use std::sync::Arc;
 use crate::id::{LeaderEpoch, ShardId, TopicPartition};
 use crate::io::context::Context;
 use crate::io::event::{Adopted, Health};
-use crate::io::handover::{Delay, HandoverStep, Origin, Receipt};
+use crate::io::handover::{Baggage, Delay, HandoverStep, Origin, Receipt};
 use crate::log::{DeletedFile, Life, LogConfig, ManifestEntry, ReadError, SettledLog};
 use crate::storage::cut::Cutting;
 use crate::storage::transfers::Transfers;
@@ -34,17 +34,6 @@ impl Storage {
         &mut self.transfers
     }
 
-    /// Before a log's first append after a change to the pins: no batch may overtake one that
-    /// another shard has refused.
-    pub(super) fn follow_repins(&mut self, slot: LogSlot) {
-        if let Some(repins) = self.transfers.repins()
-            && let Some(stored) = self.logs.get_mut(&slot)
-            && std::mem::replace(&mut stored.repins, repins) != repins
-        {
-            stored.log.take_over();
-        }
-    }
-
     /// The reason why no log can be handed over now, if there is one.
     pub(crate) fn handover_delay(&self) -> Option<Delay> {
         let has_failed = self.directories[usize::from(self.directory.0)] == Health::Offline;
@@ -63,13 +52,19 @@ impl Storage {
         }
     }
 
-    /// Refuses further appends to a log and settles it. Returns `false`, and does nothing, while it
-    /// is truncated, its last handover is not recorded, or its old rescue file is not removed.
+    /// Whether a log can be frozen: not while it is truncated, its last handover is not recorded,
+    /// or its old rescue file is not removed.
+    pub(crate) fn may_freeze(&mut self, slot: LogSlot) -> bool {
+        let partition = self.partition_of(slot);
+        self.is_open(slot)
+            && !self.awaits_spent_rescue(partition)
+            && self.transfers.is_recorded(partition)
+    }
+
+    /// Refuses further appends to a log and settles it. Returns `false`, and does nothing, unless
+    /// it [may](Self::may_freeze).
     pub(crate) fn freeze(&mut self, slot: LogSlot) -> bool {
-        if !self.is_open(slot)
-            || self.awaits_spent_rescue(self.partition_of(slot))
-            || !self.transfers.freeze(self.partition_of(slot), slot)
-        {
+        if !self.may_freeze(slot) || !self.transfers.freeze(self.partition_of(slot), slot) {
             return false;
         }
         match self.is_settled(slot) {
@@ -101,7 +96,7 @@ impl Storage {
     pub(crate) fn send_log(
         &mut self,
         slot: LogSlot,
-        (to, origin): (ShardId, Origin),
+        (to, origin, baggage): (ShardId, Origin, Baggage),
         cx: &mut Context<'_>,
     ) -> usize {
         let partition = self.logs[&slot].log.partition();
@@ -115,7 +110,7 @@ impl Storage {
         if origin.default_owner == self.shard {
             self.transfers.lend(partition);
         }
-        let step = HandoverStep::Log(Box::new(settled), epoch, receipt, origin);
+        let step = HandoverStep::Log(Box::new(settled), epoch, receipt, origin, baggage);
         cx.send_handover(to, partition, step);
         cost
     }

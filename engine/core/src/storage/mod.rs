@@ -167,8 +167,6 @@ struct Stored {
     aged: Option<Seq>,
     /// Whether it has come from another shard, and the manifest has yet to record it.
     is_received: bool,
-    /// The number of changes to the pins at its last append.
-    repins: u32,
     traffic: LogTraffic,
     mark: Mark,
 }
@@ -324,7 +322,6 @@ impl Storage {
             mark: Mark::default(),
             traffic: LogTraffic::default(),
             is_received: false,
-            repins: 0,
         };
         self.logs.insert(slot, stored);
         slot

@@ -23,8 +23,6 @@ pub(crate) struct Transfers {
     tombstones: BTreeSet<TopicPartition>,
     /// Partitions whose default owner this shard is, and whose logs other shards have.
     lent: BTreeSet<TopicPartition>,
-    /// The number of changes to the pins that were published to this shard.
-    repins: u32,
 }
 
 impl Transfers {
@@ -61,19 +59,14 @@ impl Transfers {
         self.sent.is_empty() && self.unconfirmed.is_empty()
     }
 
-    /// The pins have changed, so other shards may refuse batches for this one's logs.
-    pub(crate) fn note_repin(&mut self) {
-        self.repins = self.repins.wrapping_add(1);
-    }
-
-    /// The number of such changes, if there was any.
-    pub(super) fn repins(&self) -> Option<u32> {
-        (self.repins != 0).then_some(self.repins)
+    /// Whether the last handover of a log to this shard is in its manifest.
+    pub(super) fn is_recorded(&self, partition: TopicPartition) -> bool {
+        !self.unconfirmed.contains_key(&partition)
     }
 
     /// Returns `false`, and does nothing, while the log's last handover is not recorded.
     pub(super) fn freeze(&mut self, partition: TopicPartition, slot: LogSlot) -> bool {
-        let is_recorded = !self.unconfirmed.contains_key(&partition);
+        let is_recorded = self.is_recorded(partition);
         if is_recorded {
             self.frozen.insert(slot);
         }

@@ -25,6 +25,7 @@ mod replicas;
 mod retention;
 mod snapshots;
 mod trims;
+mod waiting;
 
 use std::collections::BTreeMap;
 

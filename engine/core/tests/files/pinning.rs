@@ -26,7 +26,7 @@ use super::replicas::state;
 use super::{PARTITIONS, SHARDS};
 
 /// Sets the topic's cores. Returns whether the change is answered.
-fn pin(broker: &mut Broker, cores: &str) -> bool {
+pub(super) fn pin(broker: &mut Broker, cores: &str) -> bool {
     let from = broker.image.topic_by_id(TOPIC).expect("the topic").configs.clone();
     let mut to = BTreeMap::clone(&from);
     to.insert(PINNED_CORES.to_owned(), cores.to_owned());
@@ -38,7 +38,7 @@ fn pin(broker: &mut Broker, cores: &str) -> bool {
 }
 
 /// The record that sets the topic's cores.
-fn pinned(cores: &str) -> Record {
+pub(super) fn pinned(cores: &str) -> Record {
     Record::Config(ConfigRecord {
         resource: ConfigResource::Topic,
         resource_name: "numbers".to_owned(),
@@ -55,19 +55,19 @@ fn order(broker: &mut Broker, index: u32, to: u16) {
 }
 
 /// The shards that serve a partition.
-fn serving(broker: &Broker, index: u32) -> Vec<u16> {
+pub(super) fn serving(broker: &Broker, index: u32) -> Vec<u16> {
     let shards = broker.shards.iter().filter(|shard| shard.log(partition(index)).is_some());
     shards.map(|shard| shard.id().0).collect()
 }
 
 /// A partition whose default owner is this shard.
-fn index_on(shard: u16) -> u32 {
+pub(super) fn index_on(shard: u16) -> u32 {
     let is_there = |index: &u32| owner(partition(*index), SHARDS) == ShardId(shard);
     (0..PARTITIONS).find(is_there).expect("each shard has partitions")
 }
 
 /// A broker with so many batches in each partition. Thirty fill more than a segment.
-fn filled(mut directory: Directory, batches: i64) -> Broker {
+pub(super) fn filled(mut directory: Directory, batches: i64) -> Broker {
     let mut broker = Broker::start(&mut directory, SHARDS).expect("fresh");
     broker.create_with(PARTITIONS as i32, &[("file.delete.delay.ms", "0")]);
     for index in 0..PARTITIONS {
@@ -77,7 +77,7 @@ fn filled(mut directory: Directory, batches: i64) -> Broker {
 }
 
 /// Completes the held manifest appends of one shard, and those that follow from them.
-fn write_manifest(broker: &mut Broker, shard: u16) {
+pub(super) fn write_manifest(broker: &mut Broker, shard: u16) {
     while let Some(held) = &mut broker.held_appends
         && let Some(at) = held.iter().position(|(of, _)| *of == usize::from(shard))
     {

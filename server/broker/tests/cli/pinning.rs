@@ -4,9 +4,10 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use corelog_core::record::{BatchBuilder, Codec, NewRecord};
+use corelog_core::record::{BatchBuilder, Codec, NewRecord, batch};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::api_versions::ApiVersionsRequest;
+use corelog_wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use corelog_wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use rustix::thread::{CpuSet, sched_getaffinity};
 
@@ -46,32 +47,87 @@ fn request(topic: &str, index: i32, number: i64, acks: i16) -> ProduceRequest {
     ProduceRequest { acks, timeout_ms: 60_000, topic_data, ..Default::default() }
 }
 
-/// Appends record `number` to a partition, and repeats it while the partition moves. Without
-/// idempotence, an error after a successful append would show as a wrong offset.
-fn produce(connection: &mut RawConnection, topic: &str, index: i32, number: i64) -> Option<()> {
-    let request = request(topic, index, number, -1);
-    loop {
-        connection.send("test", 9, &request);
-        let response = connection.receive::<ProduceRequest>(9)?;
-        let answer = &response.responses[0].partition_responses[0];
-        if answer.error_code != ErrorCode::NotLeaderOrFollower {
-            assert_eq!((answer.error_code, answer.base_offset), (ErrorCode::None, number));
-            return Some(());
-        }
-    }
+/// Takes the response to record `number`. It is not repeated, whatever happens.
+fn confirm(connection: &mut RawConnection, number: i64) -> Option<()> {
+    let response = connection.receive::<ProduceRequest>(9)?;
+    let answer = &response.responses[0].partition_responses[0];
+    assert_eq!((answer.error_code, answer.base_offset), (ErrorCode::None, number));
+    Some(())
 }
 
-/// Appends to all partitions in rounds, and counts the complete rounds.
+/// Appends record `number` to a partition.
+fn produce(connection: &mut RawConnection, topic: &str, index: i32, number: i64) -> Option<()> {
+    connection.send("test", 9, &request(topic, index, number, -1));
+    confirm(connection, number)
+}
+
+/// Appends to all partitions in rounds, and counts the complete rounds. Each partition has several
+/// batches in flight, without idempotence.
 fn load(address: &str, rounds: &AtomicI64, is_over: &AtomicBool) -> Option<()> {
     let mut connection = RawConnection::open(address);
+    let all = || TOPICS.into_iter().flat_map(|t| (0..PARTITIONS).map(move |i| (t, i)));
     while !is_over.load(Ordering::SeqCst) {
-        let number = rounds.load(Ordering::SeqCst);
-        for topic in TOPICS {
-            (0..PARTITIONS).try_for_each(|index| produce(&mut connection, topic, index, number))?;
+        let first = rounds.load(Ordering::SeqCst);
+        let batches = || all().flat_map(|to| (first..).zip([1, -1, -1]).map(move |it| (to, it)));
+        for ((topic, index), (number, acks)) in batches() {
+            connection.send("test", 9, &request(topic, index, number, acks));
         }
-        rounds.fetch_add(1, Ordering::SeqCst);
+        batches().try_for_each(|(_, (number, _))| confirm(&mut connection, number))?;
+        rounds.fetch_add(3, Ordering::SeqCst);
     }
     Some(())
+}
+
+/// Follows all partitions of a topic with long polls, and takes no error.
+fn follow(address: &str, topic: &str, is_over: &AtomicBool) {
+    let (mut connection, mut next) = (RawConnection::open(address), [0; PARTITIONS as usize]);
+    while !is_over.load(Ordering::SeqCst) {
+        let partitions = Vec::from_iter((0..).zip(next).map(|(partition, fetch_offset)| {
+            let partition_max_bytes = 1 << 20;
+            FetchPartition { partition, fetch_offset, partition_max_bytes, ..Default::default() }
+        }));
+        let topic = topic.to_owned().into();
+        let topics = vec![FetchTopic { topic, partitions, ..Default::default() }];
+        let request = FetchRequest { topics, min_bytes: 1, max_wait_ms: 200, ..Default::default() };
+        for answer in &connection.call(12, &request).responses[0].partitions {
+            assert_eq!(answer.error_code, ErrorCode::None);
+            let next = &mut next[answer.partition_index as usize];
+            let records = answer.records.as_ref().and_then(|records| records.as_bytes());
+            for part in records.into_iter().flat_map(|records| batch::split(records)) {
+                assert_eq!(part.expect("a batch").0.base_offset.0, *next);
+                *next += 1;
+            }
+        }
+    }
+    assert!(next.iter().all(|next| *next > 0), "{next:?}");
+}
+
+/// Changes the pins of the empty topics while clients that never retry use them. Returns the number
+/// of records in each partition.
+pub(crate) fn repin_under_load(broker: &BrokerProcess) -> i64 {
+    let ([first, second], address) = (cores(), broker.address());
+    let (rounds, is_over) = (AtomicI64::new(0), &AtomicBool::new(false));
+    thread::scope(|scope| {
+        let producer = scope.spawn(|| load(address, &rounds, is_over));
+        TOPICS
+            .into_iter()
+            .for_each(|topic| _ = scope.spawn(move || follow(address, topic, is_over)));
+        let operator = scope.spawn(|| {
+            for (pinned, other) in [(first, second), (second, first), (first, second)] {
+                ask(broker, "config set topic hot pinned.cores=");
+                ask(broker, &format!("config set topic hot pinned.cores={pinned}"));
+                let before = rounds.load(Ordering::SeqCst);
+                wait_until("appends go on", || rounds.load(Ordering::SeqCst) > before + 3);
+                wait_until("moved", || {
+                    is_on(broker, "hot", pinned) && is_on(broker, "other", other)
+                });
+            }
+        });
+        let pinned = operator.join();
+        is_over.store(true, Ordering::SeqCst);
+        assert!(pinned.is_ok() && producer.join().is_ok_and(|end| end.is_some()));
+    });
+    rounds.into_inner()
 }
 
 /// Whether all partitions of a topic are served on this core.
@@ -83,7 +139,7 @@ fn is_on(broker: &BrokerProcess, topic: &str, core: usize) -> bool {
     partitions.iter().all(|partition| partition["cores"][0]["core"] == core)
 }
 
-fn assert_records(broker: &BrokerProcess, rounds: i64) {
+pub(crate) fn assert_records(broker: &BrokerProcess, rounds: i64) {
     let expected = Vec::from_iter((0..rounds).map(|number| number.to_string()));
     for (topic, index) in TOPICS.into_iter().flat_map(|t| (0..PARTITIONS).map(move |i| (t, i))) {
         let words = format!("consume {topic} --partition {index}");
@@ -98,35 +154,18 @@ fn pins_change_under_load_and_survive_a_kill_and_other_cores() {
     for topic in TOPICS {
         ask(&broker, &format!("topic create {topic} --partitions {PARTITIONS}"));
     }
-    let (rounds, is_over) = (AtomicI64::new(0), AtomicBool::new(false));
-    thread::scope(|scope| {
-        let producer = scope.spawn(|| load(broker.address(), &rounds, &is_over));
-        let operator = scope.spawn(|| {
-            for (pinned, other) in [(first, second), (second, first), (first, second)] {
-                ask(&broker, "config set topic hot pinned.cores=");
-                ask(&broker, &format!("config set topic hot pinned.cores={pinned}"));
-                let before = rounds.load(Ordering::SeqCst);
-                wait_until("appends go on", || rounds.load(Ordering::SeqCst) > before + 2);
-                wait_until("moved", || {
-                    is_on(&broker, "hot", pinned) && is_on(&broker, "other", other)
-                });
-            }
-        });
-        let pinned = operator.join();
-        is_over.store(true, Ordering::SeqCst);
-        assert!(pinned.is_ok() && producer.join().is_ok_and(|end| end.is_some()));
-    });
+    let rounds = repin_under_load(&broker);
     // The logs are not flushed yet, and the kill follows the response at once.
     ask(&broker, &format!("config set topic hot pinned.cores={second}"));
     drop(broker);
 
     let broker = start(&directory, &[first, second], 1);
     assert!(is_on(&broker, "hot", second) && is_on(&broker, "other", first));
-    assert_records(&broker, rounds.load(Ordering::SeqCst));
+    assert_records(&broker, rounds);
     drop(broker);
 
     let broker = start(&directory, &[first], 3);
-    assert_records(&broker, rounds.load(Ordering::SeqCst));
+    assert_records(&broker, rounds);
     let (status, log) = broker.terminate();
     assert!(status.success(), "{log}");
     assert_eq!(log.contains("no core in pinned.cores of topic hot"), first != second, "{log}");

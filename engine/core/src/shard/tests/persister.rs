@@ -47,6 +47,7 @@ fn a_read_waits_for_a_write_that_has_passed_its_deadline() {
             now: Now::default(),
             fx: &mut effects,
             own: VecDeque::new(),
+            gates: Default::default(),
             names: Names::default(),
         };
         let key = ShareKey { group: "g".into(), partition: partition(0) };

@@ -225,11 +225,22 @@ fn a_timeout_spares_the_batches_that_are_committed() {
 
 #[test]
 fn batches_without_acks_survive_a_leaders_handovers() {
+    with_two_cores_and_a_follower(pinning::repin_without_acks);
+}
+
+#[test]
+fn clients_see_no_error_during_a_leaders_handovers() {
+    with_two_cores_and_a_follower(|leader| {
+        pinning::assert_records(leader, pinning::repin_under_load(leader));
+    });
+}
+
+fn with_two_cores_and_a_follower(test: impl FnOnce(&BrokerProcess)) {
     let (cluster, [first, second]) = (Cluster::new(), pinning::cores());
     let cores = if first == second { first.to_string() } else { format!("{first},{second}") };
     configure(&cluster, 1, &format!("cores={cores}"));
     configure(&cluster, 2, "");
     let [leader, _follower] = cluster.start([1, 2]);
     pinning::TOPICS.iter().for_each(|topic| assign(&leader, topic, &[1, 2]));
-    pinning::repin_without_acks(&leader);
+    test(&leader);
 }

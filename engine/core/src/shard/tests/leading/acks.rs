@@ -201,13 +201,19 @@ fn restarted(mut old: Cluster) -> Cluster {
 /// The same cluster, in which another shard has handed the log over.
 fn moved(mut old: Cluster) -> Cluster {
     let slot = old.world.shard.partitions.slot(own()).expect("it is hosted");
+    let mut baggage = None;
+    old.world.act(|shard, cx| {
+        let (mut users, _, partitions) = shard.split_users();
+        baggage = Some(users.hand_over((own(), slot), ShardId(1), partitions, cx));
+    });
+    let baggage = baggage.expect("the shard has acted");
     let log = old.world.shard.partitions.storage_mut().any_log_mut(slot).hand_over([].into());
     let plan = ShardSetup { image: old.image.clone().into(), partitions: Vec::new(), ..plan() };
     let mut new = Cluster { world: World::new(plan), image: old.image };
     new.world.stored = old.world.stored;
     new.tell(Message::Registered(BrokerEpoch(1)));
     let origin = Origin { default_owner: ShardId(1), is_ordered: false };
-    let step = HandoverStep::Log(Box::new(log), LeaderEpoch(0), Receipt(1), origin);
+    let step = HandoverStep::Log(Box::new(log), LeaderEpoch(0), Receipt(1), origin, baggage);
     new.tell(Message::Handover(HandoverMessage::Step { partition: own(), version: 0, step }));
     new
 }
