@@ -19,6 +19,7 @@ use crate::connection::connection_task::{BUFFER_BYTES, ConnectionTask, Departure
 use crate::connection::context::{ConnectionContext, Listener, Liveness};
 use crate::connection::framing::Framing;
 use crate::connection::handoff::{MovedConnection, OpenConnection};
+use crate::connection::lent::Lent;
 use crate::connection::local::LocalConnection;
 use crate::connection::login::Logins;
 use crate::connection::registry::Connections;
@@ -35,6 +36,7 @@ use crate::runtime::timers::Timers;
 use crate::settings::ShardSettings;
 use crate::threads::bulk::BulkThread;
 use crate::transport::Transport;
+use crate::transport::lending::{Lending, LentPages};
 use crate::transport::tls::TlsStream;
 
 /// Connections that wait to be accepted, for each listener.
@@ -113,6 +115,7 @@ pub(crate) struct Acceptor<S> {
     pub(crate) ring: Rc<RefCell<ShardRing>>,
     pub(crate) bulk: BulkThread,
     pub(crate) budgets: Budgets,
+    pub(crate) lending: Rc<Lending>,
     pub(crate) logins: Rc<Logins>,
     pub(crate) connections: Rc<Connections>,
     pub(crate) tasks: Rc<Tasks>,
@@ -269,6 +272,8 @@ impl<S: Service> Acceptor<S> {
         let (peer, local) = (connection.peer, connection.local);
         let context = ConnectionContext { listener, peer, local, liveness };
         let registered = self.connections.register(state.clone());
+        let pages = LentPages::new(self.lending.clone(), &transport);
+        let lent = Lent::new(pages, self.tasks.clone(), self.timers.clone());
         let task = ConnectionTask {
             session: session(&context),
             sender: ResponseSender {
@@ -278,6 +283,7 @@ impl<S: Service> Acceptor<S> {
                 state,
                 tasks: self.tasks.clone(),
                 records: self.budgets.records.clone(),
+                lent: lent.clone(),
             },
             logins: (self.logins.clone(), context.listener.index),
             budgets: self.budgets.all_frames().map(Arc::clone),
@@ -295,6 +301,7 @@ impl<S: Service> Acceptor<S> {
                     registered.hand_off();
                     let moved = Box::new(MovedConnection { connection, unread, session });
                     mailboxes[usize::from(to.0)].send(MailboxMessage::Connection(moved));
+                    return;
                 }
                 Err(ConnectionEnd::Peer(error)) => {
                     tracing::debug!(peer = %context, %error, "lost a connection")
@@ -306,6 +313,8 @@ impl<S: Service> Acceptor<S> {
                     }
                 }
             }
+            drop(registered);
+            lent.before_close().await;
         };
         self.tasks.spawn(task).detach();
     }

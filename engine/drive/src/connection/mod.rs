@@ -7,6 +7,7 @@ pub(crate) mod context;
 pub(crate) mod frame_reader;
 pub(crate) mod framing;
 pub(crate) mod handoff;
+pub(crate) mod lent;
 pub(crate) mod local;
 pub(crate) mod login;
 pub(crate) mod registry;

@@ -1,5 +1,6 @@
-//! Sending responses: memory by vectored sends, file ranges by splice. With TLS the bulk thread
-//! reads a range from its pipe and encrypts it in pieces. File ranges must have been verified.
+//! Sending responses: memory by vectored sends, long slices of the tail by lending their pages,
+//! file ranges by splice. With TLS the bulk thread reads a range from its pipe and encrypts it in
+//! pieces. File ranges must have been verified.
 //!
 //! All files of a response are opened before its first byte is sent. An error after that closes the
 //! connection, as the announced size cannot be kept.
@@ -18,6 +19,7 @@ use corelog_os::net::Rest;
 use corelog_os::ring::Readiness;
 
 use crate::connection::close::Close;
+use crate::connection::lent::Lent;
 use crate::connection::state::{ConnectionState, Sending};
 use crate::memory::budget::Budget;
 use crate::ring::ShardRing;
@@ -63,6 +65,7 @@ pub(crate) struct ResponseSender {
     pub(crate) tasks: Rc<Tasks>,
     /// The budget for the records of responses.
     pub(crate) records: Arc<Budget>,
+    pub(crate) lent: Rc<Lent>,
 }
 
 impl ResponseSender {
@@ -126,7 +129,7 @@ impl ResponseSender {
     async fn send_memory(&self, mut pieces: VecDeque<Piece>) -> Result<(), ConnectionEnd> {
         let mut released = false;
         while !pieces.is_empty() {
-            let sent = match send_some(&self.transport, pieces.make_contiguous()) {
+            let sent = match self.send_some(pieces.make_contiguous()) {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {
                     if !mem::replace(&mut released, true) {
                         pieces.iter_mut().map(memory).for_each(release_slab);
@@ -144,6 +147,34 @@ impl ResponseSender {
             self.tasks.yield_if_late().await;
         }
         Ok(())
+    }
+
+    /// Sends as much of the first pieces as the socket takes, within bounds. A copy ends before the
+    /// next piece that can be lent.
+    fn send_some(&self, pieces: &[Piece]) -> io::Result<usize> {
+        let first = pieces[0].memory().expect("the bulk thread sends file ranges");
+        let rest = if pieces.len() > 1 { Rest::Follows } else { Rest::None };
+        if let Some(sent) = self.lent.send(first, rest) {
+            return sent;
+        }
+        if pieces.len() == 1 {
+            return self.transport.send(&first[..first.len().min(MAX_SEND_BYTES)], Rest::None);
+        }
+        let (mut room, mut rest) = (MAX_SEND_BYTES, Rest::None);
+        let mut slices = Vec::with_capacity(pieces.len().min(MAX_SEND_PIECES));
+        for piece in pieces.iter().take(MAX_SEND_PIECES).map_while(Piece::memory) {
+            if room == 0 {
+                break;
+            }
+            if !slices.is_empty() && self.lent.suits(piece) {
+                rest = Rest::Follows;
+                break;
+            }
+            let len = piece.len().min(room);
+            room -= len;
+            slices.push(IoSlice::new(&piece[..len]));
+        }
+        self.transport.send_vectored(&slices, rest)
     }
 
     /// Resolves when the socket is ready for it, or has failed, or was hung up.
@@ -194,23 +225,6 @@ fn release_slab(bytes: &mut Bytes) {
 
 fn unreadable(why: &str) -> ConnectionEnd {
     ConnectionEnd::Close(Close::because(format!("a response cannot be completed: {why}")))
-}
-
-/// Sends as much of the first pieces as the socket takes, within bounds.
-fn send_some(transport: &Transport, pieces: &[Piece]) -> io::Result<usize> {
-    if let [Piece::Memory(only)] = pieces {
-        return transport.send(&only[..only.len().min(MAX_SEND_BYTES)], Rest::None);
-    }
-    let mut room = MAX_SEND_BYTES;
-    let mut slices = Vec::with_capacity(pieces.len().min(MAX_SEND_PIECES));
-    slices.extend(pieces.iter().take(MAX_SEND_PIECES).map_while(Piece::memory).map_while(
-        |piece| {
-            let len = piece.len().min(room);
-            room -= len;
-            (len > 0).then(|| IoSlice::new(&piece[..len]))
-        },
-    ));
-    transport.send_vectored(&slices)
 }
 
 /// Removes what has been sent.

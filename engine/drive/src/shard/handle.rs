@@ -148,6 +148,7 @@ impl ShardHandle {
             limit: budgets.iter().map(|budget| budget.usage().1).sum(),
         };
         let frames = Vec::from_iter(all.all_frames().into_iter().chain(all.logins.values()));
+        let (used, limit) = self.0.lending.usage();
         Usage {
             cpu_time: thread_cpu_time(),
             poll_time: Duration::from_micros(self.0.polled_us.get()),
@@ -162,7 +163,9 @@ impl ShardHandle {
                 sum("frames", &frames),
                 sum("work", &all.all_work()),
                 sum("fetches", &[&all.records, &all.reserve.records]),
+                MemoryUsage { class: "lent", used, limit },
             ],
+            lent_bytes: self.0.lending.sent_bytes(),
         }
     }
 

@@ -246,6 +246,7 @@ fn prepare<S: Service>(
         ring: ring.clone(),
         bulk: helpers.bulk.clone(),
         budgets: budgets.clone(),
+        lending: state.lending.clone(),
         logins: logins(&context, &budgets, &state, &timers),
         connections: connections(&context, budgets, &state, &timers),
         tasks: tasks.clone(),

@@ -31,6 +31,7 @@ use crate::storage::spares::Spares;
 use crate::threads::authentication::AuthThreads;
 use crate::threads::bulk::BulkThread;
 use crate::threads::work::WorkThread;
+use crate::transport::lending::Lending;
 
 /// State that the event loop shares with the tasks.
 pub(crate) struct ShardState {
@@ -57,6 +58,7 @@ pub(crate) struct ShardState {
     pub(super) crossings: RefCell<Crossings>,
     pub(super) commits: Cell<u64>,
     pub(super) budgets: Budgets,
+    pub(super) lending: Rc<Lending>,
     pub(super) work: WorkThread,
     /// By shard id.
     pub(super) bulks: Arc<[BulkThread]>,
@@ -118,6 +120,7 @@ impl ShardState {
             connection_loads: ConnectionLoads::new(id).into(),
             pressure: Cell::new(Pressure::Open),
             waiting_for_disk: RefCell::default(),
+            lending: Rc::new(Lending::new(shards.into(), budgets.records.usage().1, clock)),
             polled_us: Cell::new(0),
             crossings: RefCell::default(),
             commits: Cell::new(0),

@@ -31,7 +31,9 @@ pub struct Usage {
     /// Whether producers have to wait for the disk.
     pub holds_back_appends: bool,
     /// The classes of memory that connections hold.
-    pub memory: [MemoryUsage; 3],
+    pub memory: [MemoryUsage; 4],
+    /// Bytes that it has sent from the tail without a copy.
+    pub lent_bytes: u64,
 }
 
 /// What a shard has sent to other shards.

@@ -1,6 +1,7 @@
 //! How bytes travel between a connection and its peer: the one place that knows what is around
 //! them on the wire.
 
+pub(crate) mod lending;
 mod records;
 #[cfg(test)]
 mod tests;
@@ -149,10 +150,10 @@ impl Transport {
     }
 
     /// The same of several pieces.
-    pub(crate) fn send_vectored(&self, pieces: &[IoSlice<'_>]) -> io::Result<usize> {
+    pub(crate) fn send_vectored(&self, pieces: &[IoSlice<'_>], rest: Rest) -> io::Result<usize> {
         match self {
-            Transport::Plain(socket) => net::send_vectored(socket, pieces),
-            Transport::Tls(socket, stream) => lock(stream).send(socket, pieces, Rest::None),
+            Transport::Plain(socket) => net::send_vectored(socket, pieces, rest),
+            Transport::Tls(socket, stream) => lock(stream).send(socket, pieces, rest),
         }
     }
 

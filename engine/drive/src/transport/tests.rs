@@ -113,7 +113,7 @@ fn bytes_arrive_however_they_are_cut_and_an_idle_connection_holds_none() {
             let (mut at, mut received) = (0, Vec::new());
             while at < sent.len() {
                 let pieces = Vec::from_iter(sent[at..].chunks(piece).take(256).map(IoSlice::new));
-                match unless_blocked(server.send_vectored(&pieces)) {
+                match unless_blocked(server.send_vectored(&pieces, Rest::None)) {
                     0 => drain(&client, room, &mut received),
                     count => at += count,
                 }

@@ -6,6 +6,7 @@
 //! them, without a copy.
 
 mod cold;
+mod marks;
 mod pool;
 
 use std::alloc::{Layout, alloc, dealloc, handle_alloc_error};
@@ -18,11 +19,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use rustix::mm::{Advice, madvise};
 use rustix::param::page_size;
 
+pub use marks::{is_worth_lending, mark_lent};
+pub use pool::{HUGE_PAGE, Reserve, pooled_bytes, prefaulted_within, use_pool};
 use pool::{Mapping, Pool};
-pub use pool::{POOLED_BYTES, Reserve, pooled_bytes, prefaulted_within, use_pool};
 
 /// What O_DIRECT asks of memory, positions and lengths, in bytes.
 pub const BLOCK: usize = 4096;
+
+/// Bytes of a pooled slab. Slabs of other sizes come from the heap.
+pub const POOLED_BYTES: usize = 1 << 20;
 
 /// `bytes` rounded up to whole blocks.
 #[must_use]
@@ -50,6 +55,7 @@ impl Memory {
     fn new(capacity: usize) -> Memory {
         let pool = if capacity <= POOLED_BYTES { pool::own() } else { None };
         if let Some(mapping) = pool.as_ref().and_then(|pool| pool.take(capacity)) {
+            assert!(!marks::is_lent(mapping.address()), "a socket may hold a free slab's pages");
             return Memory { start: mapping.start(), capacity, pooled: Some(mapping), pool };
         }
         let layout = Self::layout(capacity);
@@ -227,20 +233,26 @@ impl SlabWriter {
         SlabSlice { memory: Arc::clone(&self.memory), start: range.start, end: range.end }
     }
 
-    /// Forgets what was appended, when no slice of it is left; says whether it did.
+    /// The memory, if no slice shares it and none of it was lent.
+    fn unshared(&mut self) -> Option<&mut Memory> {
+        let is_lent = |slab: &Mapping| marks::is_lent(slab.address());
+        Arc::get_mut(&mut self.memory).filter(|memory| !memory.pooled.as_ref().is_some_and(is_lent))
+    }
+
+    /// Forgets what was appended, when nobody can read it any more; says whether it did.
     pub fn reuse(&mut self) -> bool {
-        let unshared = Arc::get_mut(&mut self.memory).is_some();
+        let unshared = self.unshared().is_some();
         if unshared {
             self.len = 0;
         }
         unshared
     }
 
-    /// Overwrites appended bytes, when no slice of this slab exists yet; says whether it did.
+    /// Overwrites appended bytes, when nobody can read them yet; says whether it did.
     pub fn patch(&mut self, at: usize, bytes: &[u8]) -> bool {
         assert!(at + bytes.len() <= self.len, "a patch stays within what was appended");
-        let Some(memory) = Arc::get_mut(&mut self.memory) else { return false };
-        // SAFETY: in bounds (asserted), and `get_mut` proves that no slice shares the memory.
+        let Some(memory) = self.unshared() else { return false };
+        // SAFETY: in bounds (asserted), and no slice shares the memory.
         unsafe {
             let target = memory.start.as_ptr().add(at);
             target.copy_from_nonoverlapping(bytes.as_ptr(), bytes.len());

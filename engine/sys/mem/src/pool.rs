@@ -6,8 +6,11 @@
 //!
 //! The heap keeps the pages of freed slabs. While it has many, new slabs come from there: otherwise
 //! the process would hold a tail's memory twice.
+//!
+//! The thread also gives new pages to slabs that were lent ([`stale`]), shortly before their use.
 
 mod reserve;
+mod stale;
 
 use std::cell::RefCell;
 use std::ptr::{self, NonNull};
@@ -20,16 +23,16 @@ use std::time::{Duration, Instant};
 use rustix::mm::{Advice, MapFlags, ProtFlags, madvise, mmap_anonymous, munmap};
 use rustix::time::{ClockId, clock_gettime};
 
+use crate::POOLED_BYTES;
+use crate::marks::{self, Mark};
 pub use reserve::Reserve;
-
-/// Bytes of a pooled slab. Slabs of other sizes come from the heap.
-pub const POOLED_BYTES: usize = 1 << 20;
+use stale::Stale;
 
 /// Bytes that are mapped at a time.
 const REGION_BYTES: usize = 64 << 20;
 
 /// Bytes of a huge page, where pages have 4 KiB.
-const HUGE_PAGE: usize = 2 << 20;
+pub const HUGE_PAGE: usize = 2 << 20;
 
 /// The thread starts when this many slabs were missed within [`IDLE`].
 const BUSY_MISSES: usize = 16;
@@ -40,6 +43,9 @@ const IDLE: Duration = Duration::from_secs(1);
 /// The thread keeps the number of free slabs between these.
 const FEWEST: usize = 6;
 const MOST: usize = 16;
+
+/// Below so many free slabs it renews stale ones, which take their memory already.
+const RENEWS_BELOW: usize = 12;
 
 /// Slabs of all pools that are in use.
 static TAKEN: AtomicUsize = AtomicUsize::new(0);
@@ -82,6 +88,15 @@ impl Mapping {
         self.0
     }
 
+    pub(crate) fn address(&self) -> usize {
+        self.0.addr().get()
+    }
+
+    /// The address of the slab that shares its huge page.
+    fn other_half(&self) -> usize {
+        self.address() ^ POOLED_BYTES
+    }
+
     /// Maps a region without touching it. Its first slab comes last; none if the kernel refuses.
     fn region() -> Vec<Mapping> {
         let (len, access) = (REGION_BYTES + HUGE_PAGE, ProtFlags::READ | ProtFlags::WRITE);
@@ -95,7 +110,8 @@ impl Mapping {
             unsafe { madvise(all.as_ptr().byte_add(head), REGION_BYTES, Advice::LinuxHugepage) };
         let starts = (head..head + REGION_BYTES).step_by(POOLED_BYTES).rev();
         // SAFETY: the slabs lie in the mapping, and do not overlap.
-        starts.map(|at| Mapping(unsafe { all.cast::<u8>().add(at) })).collect()
+        let slabs = starts.map(|at| Mapping(unsafe { all.cast::<u8>().add(at) }));
+        slabs.inspect(|slab| marks::set(slab.address(), Mark::Pooled)).collect()
     }
 
     fn prefault(&self) {
@@ -115,7 +131,9 @@ impl Mapping {
 
 impl Drop for Mapping {
     fn drop(&mut self) {
-        // SAFETY: whole pages that only this value refers to. A refusal leaks them.
+        marks::set(self.address(), Mark::Other);
+        // SAFETY: whole pages that only this value refers to. A refusal leaks them. A socket keeps
+        // those that it was lent.
         let _ = unsafe { munmap(self.0.as_ptr().cast(), POOLED_BYTES) };
     }
 }
@@ -137,6 +155,7 @@ struct State {
     free: Vec<Mapping>,
     /// Slabs without pages. Unmapping them would split mappings, whose number the kernel limits.
     cold: Vec<Mapping>,
+    stale: Stale,
     is_running: bool,
     /// Whether a slab was asked for since the thread last looked.
     is_wanted: bool,
@@ -159,9 +178,28 @@ impl State {
         self.kept.saturating_sub(self.in_use)
     }
 
-    /// The free slabs to release.
+    /// The free slabs that have pages, with the stale ones that can be renewed.
+    fn unused(&self) -> usize {
+        self.free.len() + self.stale.due(self.in_use)
+    }
+
+    /// The unused slabs to release.
     fn surplus(&self) -> usize {
-        self.free.len().saturating_sub(self.reserved() + if self.is_running { MOST } else { 0 })
+        let usual = if self.is_running { MOST + self.stale.due(self.in_use).min(MOST) } else { 0 };
+        self.unused().saturating_sub(self.reserved() + usual)
+    }
+
+    /// Takes stale slabs of one huge page. A single one brings its other half, if that is unused.
+    fn take_stale(&mut self) -> Option<Vec<Mapping>> {
+        let mut slabs = self.stale.take(self.in_use)?;
+        if let [single] = &slabs[..] {
+            let other = single.other_half();
+            for unused in [&mut self.free, &mut self.cold] {
+                let at = unused.iter().rposition(|slab| slab.address() == other);
+                slabs.extend(at.map(|at| unused.remove(at)));
+            }
+        }
+        Some(slabs)
     }
 
     /// Counts a miss; whether there are enough to start the thread.
@@ -225,9 +263,10 @@ impl Pool {
         state.in_use += usize::from(slab.is_some());
         state.demand += usize::from(slab.is_some());
         state.releases = MOST.min(state.releases + usize::from(slab.is_some()));
-        if state.is_running && state.free.len() < FEWEST {
+        let renews = state.free.len() < RENEWS_BELOW && state.stale.due(state.in_use) > 0;
+        if state.is_running && (renews || state.free.len() < FEWEST) {
             self.changed.notify_one();
-        } else if !state.is_running && slab.is_none() && state.miss(Instant::now()) {
+        } else if !state.is_running && (renews || slab.is_none() && state.miss(Instant::now())) {
             self.start(&mut state);
         }
         slab
@@ -238,8 +277,9 @@ impl Pool {
         let mut state = self.state();
         TAKEN.fetch_sub(1, Relaxed);
         state.in_use -= 1;
-        state.free.push(slab);
-        if state.free.len() > state.reserved() + MOST {
+        let clean = state.stale.sift(slab);
+        state.free.extend(clean);
+        if state.unused() > state.reserved() + MOST {
             self.release_surplus(&mut state);
         }
     }
@@ -277,11 +317,22 @@ impl Pool {
         drop(self.balance(state, false));
     }
 
-    /// Releases surplus slabs, and prefaults missing ones if any `is_wanted`, without the lock.
+    /// Releases surplus slabs, and renews or prefaults some if any `is_wanted`, without the lock.
     fn balance<'a>(&'a self, mut state: Locked<'a>, is_wanted: bool) -> Locked<'a> {
         loop {
             let surplus = state.surplus();
-            if surplus > 0 {
+            let renews = is_wanted && state.free.len() + 2 <= MOST;
+            if (renews || surplus > 0)
+                && let Some(slabs) = state.take_stale()
+            {
+                drop(state);
+                let slabs = stale::discard(slabs);
+                if renews {
+                    slabs.iter().for_each(|slab| slab.advise(Advice::LinuxPopulateWrite));
+                }
+                state = self.state();
+                if renews { &mut state.free } else { &mut state.cold }.extend(slabs);
+            } else if surplus > 0 {
                 let oldest = state.free.drain(..surplus).collect();
                 state = self.release(state, oldest);
             } else if is_wanted && state.free.len() < FEWEST {
@@ -366,6 +417,48 @@ mod tests {
         let _pooled = slabs(2 * MOST, POOLED_BYTES);
         drop(of_heap);
         assert_eq!(pool.heap_free.load(Relaxed), 2 * MOST * POOLED_BYTES);
+    }
+
+    #[test]
+    fn only_long_slices_of_pooled_slabs_are_lent_and_those_are_not_written_again() {
+        use crate::{is_worth_lending, mark_lent};
+
+        filled_pool();
+        for (capacity, is_pooled) in [(POOLED_BYTES, true), (POOLED_BYTES / 2, false)] {
+            let mut slab = SlabWriter::new(capacity);
+            slab.append_zeros(capacity - 1);
+            let worth = |slab: &SlabWriter| {
+                [63, 64, 255, 256].map(|kib| is_worth_lending(&slab.bytes()[9..][..kib << 10]))
+            };
+            assert_eq!(worth(&slab), [false, false, false, is_pooled]);
+            assert_eq!(mark_lent(&slab.bytes()[9..10]), is_pooled);
+            assert_eq!(worth(&slab), [false, is_pooled, is_pooled, is_pooled]);
+            assert_eq!(slab.append(b"behind"), 1);
+            assert_eq!([slab.patch(0, b"x"), slab.reuse()], [!is_pooled; 2]);
+        }
+    }
+
+    #[test]
+    fn lent_slabs_return_with_new_pages_and_an_idle_pool_holds_none() {
+        use_pool("pool".into(), || {});
+        let pool = own().expect("it was just set");
+        let (mut held, mut seen) = (Vec::new(), std::collections::BTreeSet::new());
+        let mut reused = 0;
+        while reused < 4 * MOST {
+            let mut slab = SlabWriter::new(POOLED_BYTES);
+            let Some(mapping) = &slab.memory.pooled else { continue };
+            // SAFETY: the first byte of a mapping, which the kernel has initialised.
+            assert_eq!(unsafe { mapping.start().read() }, 0, "it has its old page");
+            reused += usize::from(!seen.insert(mapping.address()));
+            slab.append(&[1]);
+            assert!(crate::mark_lent(slab.bytes()));
+            held.push(slab);
+            if held.len() > MOST {
+                held.swap_remove(reused * 7 % MOST);
+            }
+        }
+        drop(held);
+        wait_until(&pool, |state| !state.is_running && state.unused() == 0);
     }
 
     #[test]

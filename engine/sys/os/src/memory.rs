@@ -98,10 +98,46 @@ impl Memory {
     }
 }
 
+/// Whether this process gets transparent huge pages of so many bytes when it asks for them.
+#[must_use]
+pub fn has_huge_pages(bytes: usize) -> bool {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    !status.contains("THP_enabled:\t0")
+        && offers_huge_pages(Path::new("/sys/kernel/mm/transparent_hugepage"), bytes)
+}
+
+fn offers_huge_pages(root: &Path, bytes: usize) -> bool {
+    let read = |name: &str| fs::read_to_string(root.join(name)).unwrap_or_default();
+    let own = read(&format!("hugepages-{}kB/enabled", bytes >> 10));
+    let mode = if own.is_empty() || own.contains("[inherit]") { read("enabled") } else { own };
+    read("hpage_pmd_size").trim().parse() == Ok(bytes)
+        && (mode.contains("[always]") || mode.contains("[madvise]"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::testdir::TestDir;
+
+    #[test]
+    fn huge_pages_need_the_right_size_and_a_mode_that_follows_advice() {
+        for row @ (size, mode, own, expected) in [
+            ("2097152\n", "always [madvise] never\n", "", true),
+            ("2097152\n", "[always] madvise never\n", "always [inherit] never\n", true),
+            ("2097152\n", "always madvise [never]\n", "always [inherit] never\n", false),
+            ("2097152\n", "[always] madvise never\n", "always inherit [never]\n", false),
+            ("536870912\n", "[always] madvise never\n", "", false),
+            ("", "", "", false),
+        ] {
+            let dir = TestDir::new();
+            fs::create_dir(dir.path().join("hugepages-2048kB")).expect("made");
+            let names = ["hpage_pmd_size", "enabled", "hugepages-2048kB/enabled"];
+            for (name, text) in names.into_iter().zip([size, mode, own]) {
+                fs::write(dir.path().join(name), text).expect("written");
+            }
+            assert_eq!(offers_huge_pages(dir.path(), 2 << 20), expected, "{row:?}");
+        }
+    }
 
     #[test]
     fn the_machine_tells_in_kilobytes() {

@@ -4,7 +4,7 @@
 
 use std::io::{self, IoSlice};
 use std::net::SocketAddr;
-use std::os::fd::{AsFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -92,7 +92,7 @@ pub fn connect(address: SocketAddr) -> io::Result<OwnedFd> {
     let socket = socket_for(address)?;
     set_nodelay(&socket)?;
     sockopt::set_socket_keepalive(&socket, true)?;
-    sockopt::set_socket_linger(&socket, Some(Duration::ZERO))?;
+    reset_on_close(&socket)?;
     match rustix::net::connect(&socket, &address) {
         // An interrupted attempt goes on.
         Ok(()) | Err(Errno::INPROGRESS | Errno::INTR) => Ok(socket),
@@ -134,9 +134,8 @@ pub fn accept(listener: impl AsFd) -> io::Result<(OwnedFd, SocketAddr)> {
 /// # Errors
 /// WouldBlock when it takes nothing; BrokenPipe or ConnectionReset when the peer is gone, without a
 /// signal.
-pub fn send_vectored(socket: impl AsFd, pieces: &[IoSlice<'_>]) -> io::Result<usize> {
-    let pieces = &pieces[..pieces.len().min(MOST_PIECES)];
-    let flags = SendFlags::DONTWAIT | SendFlags::NOSIGNAL;
+pub fn send_vectored(socket: impl AsFd, pieces: &[IoSlice<'_>], rest: Rest) -> io::Result<usize> {
+    let (pieces, flags) = (&pieces[..pieces.len().min(MOST_PIECES)], rest.flags());
     until_uninterrupted(|| sendmsg(&socket, pieces, &mut SendAncillaryBuffer::default(), flags))
 }
 
@@ -149,14 +148,60 @@ pub enum Rest {
     None,
 }
 
+impl Rest {
+    fn flags(self) -> SendFlags {
+        let more = if self == Rest::Follows { SendFlags::MORE } else { SendFlags::empty() };
+        SendFlags::DONTWAIT | SendFlags::NOSIGNAL | more
+    }
+}
+
 /// Sends as much as the socket takes now; says how many bytes.
 ///
 /// # Errors
 /// As [`send_vectored`].
 pub fn send(socket: impl AsFd, bytes: &[u8], rest: Rest) -> io::Result<usize> {
-    let mut flags = SendFlags::DONTWAIT | SendFlags::NOSIGNAL;
-    flags.set(SendFlags::MORE, rest == Rest::Follows);
-    until_uninterrupted(|| rustix::net::send(&socket, bytes, flags))
+    until_uninterrupted(|| rustix::net::send(&socket, bytes, rest.flags()))
+}
+
+/// The send buffer of a TCP socket, in bytes.
+#[derive(Clone, Copy, Debug)]
+pub struct SendBuffer {
+    /// What the peer has not acknowledged, with the kernel's overhead for it.
+    pub queued: usize,
+    /// From this much on, the socket takes nothing.
+    pub limit: usize,
+}
+
+/// The present state of a socket's send buffer.
+///
+/// # Errors
+/// What the kernel says.
+pub fn send_buffer(socket: impl AsFd) -> io::Result<SendBuffer> {
+    let mut counts = [0_u32; libc::SK_MEMINFO_WMEM_QUEUED as usize + 1];
+    let (fd, mut len) = (socket.as_fd().as_raw_fd(), size_of_val(&counts) as libc::socklen_t);
+    let into = counts.as_mut_ptr().cast();
+    // SAFETY: the kernel writes at most `len` bytes.
+    if unsafe { libc::getsockopt(fd, libc::SOL_SOCKET, libc::SO_MEMINFO, into, &raw mut len) } != 0
+    {
+        return Err(io::Error::last_os_error());
+    }
+    let count = |index: libc::c_int| counts[index as usize] as usize;
+    let (queued, limit) = (count(libc::SK_MEMINFO_WMEM_QUEUED), count(libc::SK_MEMINFO_SNDBUF));
+    Ok(SendBuffer { queued, limit })
+}
+
+/// Whether it is a TCP socket.
+#[must_use]
+pub fn is_tcp(socket: impl AsFd) -> bool {
+    sockopt::tcp_nodelay(socket).is_ok()
+}
+
+/// Makes closing the socket discard its undelivered bytes, and reset the connection.
+///
+/// # Errors
+/// What the kernel says.
+pub fn reset_on_close(socket: impl AsFd) -> io::Result<()> {
+    Ok(sockopt::set_socket_linger(socket, Some(Duration::ZERO))?)
 }
 
 /// Whether the socket takes bytes now. A socket that has failed does: sending tells.
@@ -306,12 +351,12 @@ mod tests {
         let (socket, mut client) = connected();
         set_nodelay(&socket).expect("nodelay");
         let pieces = [IoSlice::new(b"ab"), IoSlice::new(b""), IoSlice::new(b"cde")];
-        assert_eq!(send_vectored(&socket, &pieces).expect("send"), 5);
+        assert_eq!(send_vectored(&socket, &pieces, Rest::None).expect("send"), 5);
         let mut bytes = [0; 5];
         client.read_exact(&mut bytes).expect("read");
         assert_eq!(&bytes, b"abcde");
         let many = vec![IoSlice::new(b"x"); MOST_PIECES + 1];
-        assert_eq!(send_vectored(&socket, &many).expect("send"), MOST_PIECES);
+        assert_eq!(send_vectored(&socket, &many, Rest::None).expect("send"), MOST_PIECES);
     }
 
     #[test]
@@ -354,11 +399,12 @@ mod tests {
         assert_eq!(&bytes[..count], b"hey");
         let chunk = vec![1; 1 << 20];
         let full = loop {
-            if let Err(error) = send_vectored(&socket, &[IoSlice::new(&chunk)]) {
+            if let Err(error) = send_vectored(&socket, &[IoSlice::new(&chunk)], Rest::None) {
                 break error.kind();
             }
         };
         assert_eq!(full, ErrorKind::WouldBlock);
+        assert!(is_tcp(&socket) && send_buffer(&socket).expect("a buffer").queued > 0);
     }
 
     #[test]
@@ -366,7 +412,7 @@ mod tests {
         let (socket, client) = connected();
         drop(client);
         let gone = loop {
-            match send_vectored(&socket, &[IoSlice::new(b"x")]) {
+            match send_vectored(&socket, &[IoSlice::new(b"x")], Rest::None) {
                 Ok(_) => std::thread::yield_now(),
                 Err(error) => break error.kind(),
             }

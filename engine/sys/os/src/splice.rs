@@ -1,13 +1,14 @@
-//! Pipes for moving file bytes to sockets inside the kernel.
+//! Pipes for moving the pages of files and slabs to sockets inside the kernel.
 //!
 //! A range travels in two steps. Into a pipe: what is in the page cache by [`fill`], what may have
 //! to be read first by [`Op::SpliceIn`](crate::ring::Op::SpliceIn). Out of it into a socket,
 //! possibly in several calls: [`drain`]. Pipe memory is limited per user and for all pipes
-//! together, so pipes are few and reused.
+//! together, so pipes are few and reused. A slab's bytes enter a pipe by [`lend`].
 
+use std::cell::Cell;
 use std::io;
 use std::num::NonZeroU32;
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, AsRawFd};
 use std::sync::Arc;
 
 use rustix::io::{Errno, ioctl_fionread};
@@ -122,6 +123,38 @@ pub fn fill(file: impl AsFd, at: u64, pipe: &PipePair, len: usize) -> io::Result
     Ok(splice(file, Some(&mut at), &pipe.write, None, len, SpliceFlags::NONBLOCK)?)
 }
 
+/// Puts the pages with the start of these bytes into a pipe, without a copy. Counts bytes.
+///
+/// # Errors
+/// InvalidInput if the bytes are in no pooled slab, WouldBlock when the pipe is full.
+pub fn lend(bytes: &[u8], pipe: &PipePair) -> io::Result<usize> {
+    if !corelog_mem::mark_lent(bytes) {
+        return Err(io::ErrorKind::InvalidInput.into());
+    }
+    vmsplice(bytes.as_ptr(), bytes.len(), pipe)
+}
+
+/// Tries whether [`lend`] works, with an empty pipe that stays empty.
+///
+/// # Errors
+/// A seccomp filter denies the call, or the kernel copies the bytes all the same.
+pub fn check_lending(pipe: &PipePair) -> io::Result<()> {
+    let (lent, mut seen) = (Cell::new(0), [0]);
+    vmsplice(lent.as_ptr(), 1, pipe)?;
+    // SAFETY: the cell's own byte. The compiler cannot know that the kernel reads it later.
+    unsafe { lent.as_ptr().write_volatile(1) };
+    rustix::io::read(&pipe.read, &mut seen)?;
+    if seen[0] == lent.get() { Ok(()) } else { Err(io::Error::other("the kernel copies")) }
+}
+
+fn vmsplice(start: *const u8, len: usize, pipe: &PipePair) -> io::Result<usize> {
+    let piece = libc::iovec { iov_base: start.cast_mut().cast(), iov_len: len };
+    let (fd, flags) = (pipe.write.as_raw_fd(), libc::SPLICE_F_NONBLOCK);
+    // SAFETY: for a pipe's writing end the kernel only reads, and it checks the addresses.
+    let count = unsafe { libc::vmsplice(fd, &raw const piece, 1, flags) };
+    usize::try_from(count).map_err(|_| io::Error::last_os_error())
+}
+
 /// Moves a pipe's bytes into a socket that is O_NONBLOCK. Counts bytes.
 ///
 /// # Errors
@@ -194,6 +227,13 @@ mod tests {
         assert_eq!(pool.idle(), 1, "one too many is closed");
         let again = pool.take().expect("pipe");
         assert_eq!((pool.idle(), again.held().expect("held")), (0, 0));
+    }
+
+    #[test]
+    fn memory_of_the_heap_is_not_lent() {
+        let pipe = PipePair::new(65_536).expect("pipe");
+        let refused = lend(&vec![7; 1 << 20], &pipe).map_err(|error| error.kind());
+        assert_eq!((refused, pipe.held().expect("held")), (Err(io::ErrorKind::InvalidInput), 0));
     }
 
     #[test]

@@ -24,6 +24,7 @@ mod joining;
 mod kafka_files;
 mod large_batches;
 mod large_hosts;
+mod lending;
 mod limits;
 mod listeners;
 mod log_dump;

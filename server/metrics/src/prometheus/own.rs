@@ -131,11 +131,14 @@ pub(super) const FAMILIES: &[Family] = &[
         .help("Bytes of spare files, which are freed when the space is needed.")
         .of(|s, out| out.shards(s, |shard| shard.usage.spare_bytes)),
     gauge("corelog_memory_used_bytes", &["shard", "class"])
-        .help("Memory that connections hold: for frames, for work, for fetches.")
+        .help("Memory that connections hold: for frames, for work, for fetches, and lent pages.")
         .of(|s, out| memory(s, out, |class| class.used)),
     gauge("corelog_memory_limit_bytes", &["shard", "class"])
         .help("The budget of that class.")
         .of(|s, out| memory(s, out, |class| class.limit)),
+    counter("corelog_lent_bytes_total", &["shard"])
+        .help("Bytes of recent records that were sent without a copy.")
+        .of(|s, out| out.shards(s, |shard| shard.usage.lent_bytes)),
     gauge("corelog_heap_bytes", &[])
         .help("The memory that is allocated. Only debug builds count it.")
         .of(|_, out| out.add_known(&[], heap_bytes())),

@@ -48,7 +48,7 @@ impl Reserve {
         let mut state = self.0.state();
         state.prefaulting = prefaulting;
         state.free.extend(slabs);
-        bytes(state.free.len())
+        bytes(state.unused())
     }
 
     /// Aims at `total` bytes of used and free slabs, of which at most `most_free` are free. The
@@ -59,7 +59,7 @@ impl Reserve {
         let mut state = pool.state();
         state.kept = slabs(total).min(state.in_use + slabs(most_free));
         pool.release_surplus(&mut state);
-        let missing = state.reserved().saturating_sub(state.free.len()).min(BATCH);
+        let missing = state.reserved().saturating_sub(state.unused()).min(BATCH);
         if missing == 0 || state.prefaulting.is_some() {
             return state.kept > 0 || state.prefaulting.is_some();
         }
