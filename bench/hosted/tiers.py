@@ -3,6 +3,7 @@
 import json
 import os
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
@@ -19,6 +20,7 @@ from tests.cluster.nodes import Node, Settings
 from tests.cluster.replicas import fetch
 from tests.cluster.tiering.stores import CURL, ENDPOINT, ENVIRONMENT, URL, Minio, Proxy
 
+from . import sink
 from .loads import run
 from .rows import Site
 from .servers import Corelog
@@ -28,6 +30,16 @@ PATIENCE_S, DELAY_S, DOWNLOADS = 900, 0.05, 16
 # The record at offset N has the timestamp FIRST_MS + N.
 FIRST_MS = int(time.time() * 1000) - 86_400_000
 FREQUENT: Settings = {"remote.log.manager.task.interval.ms": 1000}
+
+
+class Sink(Node):
+    kind, ready_line = "sink", sink.READY
+
+    def command(self) -> list[str]:
+        return [sys.executable, sink.__file__, self.host, str(self.port)]
+
+    def access(self) -> Settings:
+        return {URL: "s3://sink", ENDPOINT: f"http://{self.address}"}
 
 
 def store_folder(site: Site) -> Path:
@@ -50,6 +62,12 @@ def directory(site: Site) -> Settings:
 
 def chosen_store(site: Site) -> Settings:
     return directory(site) if site.options.store == "directory" else minio(site).access()
+
+
+def store_of_producers(site: Site) -> Settings:
+    if site.options.store:
+        return chosen_store(site)
+    return site.start(Sink(1, next(site.directories))).access()
 
 
 def start(site: Site, settings: Settings) -> Corelog:
