@@ -19,6 +19,7 @@ mod lz4;
 mod lz4_block;
 mod lz4_buffer;
 mod snappy;
+mod zstandard;
 
 use std::fmt;
 use std::io::{self, Read, Write};
@@ -79,8 +80,6 @@ impl std::error::Error for UnknownCodec {}
 /// zlib's default, as in Kafka.
 const GZIP_LEVEL: u32 = 6;
 const GZIP_LEVEL_MAX: u32 = 9;
-/// zstd's default, as in Kafka.
-const ZSTD_LEVEL: i32 = 3;
 /// The largest window a zstd frame may ask for, as a power of two: zstd's own limit, and what the
 /// highest level of a Java producer asks for.
 const ZSTD_WINDOW_LOG_MAX: u32 = 27;
@@ -120,9 +119,7 @@ pub(super) fn compress(
         }
         Codec::Snappy => snappy::compress(input, out)?,
         Codec::Lz4 => lz4::compress(input, out)?,
-        Codec::Zstd => {
-            out.extend_from_slice(&zstd::bulk::compress(input, level.unwrap_or(ZSTD_LEVEL))?);
-        }
+        Codec::Zstd => zstandard::compress(level, input, out)?,
     }
     Ok(())
 }
