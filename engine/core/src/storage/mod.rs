@@ -37,6 +37,7 @@ mod direct;
 mod disk;
 mod erasure;
 mod flusher;
+mod gathering;
 mod handover;
 mod holdings;
 mod in_flight;
