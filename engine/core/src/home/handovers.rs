@@ -9,7 +9,7 @@ use crate::home::{Home, Join, by_owner};
 use crate::id::{CallId, Instant, ShardId, Ticket, TopicPartition};
 use crate::io::context::Context;
 use crate::io::gates::{Caller, HeldCall};
-use crate::io::message::{Answer, Message};
+use crate::io::message::{Answer, Call, Message};
 use crate::io::request::{Reader, Request};
 use crate::log::ReadError;
 
@@ -72,6 +72,12 @@ impl Home {
     /// Sends the calls of all machines that pass their gates now, and begins reads again.
     pub(super) fn resume(&mut self, cx: &mut Context<'_>) {
         for (partition, HeldCall { caller, id, message }) in cx.gates.take_passing() {
+            // Its client has left, and may since have sent a newer request to another shard.
+            // Batches go on: one with `acks=0` has nobody who waits, and none may be overtaken.
+            let is_append = matches!(message, Message::Call(_, Call::Append(_)));
+            if caller != Caller::Machine && !is_append && self.calls.get(id).is_none() {
+                continue;
+            }
             let to = cx.route(partition);
             self.send_now(to, message, caller == Caller::Home { takes_credit: true }, cx);
             if caller != Caller::Machine && !self.calls.redirect(id, to) {

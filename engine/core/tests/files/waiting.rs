@@ -6,7 +6,8 @@ use corelog_core::group::name::{GroupId, MemberId};
 use corelog_core::group::request::{
     self as group, HeartbeatRequest, JoinKnows, JoinRequest, Protocol, SyncRequest,
 };
-use corelog_core::id::{Instant, Offset, ProducerEpoch, ProducerId, ShardId};
+use corelog_core::id::{Instant, Offset, ProducerEpoch, ProducerId, ShardId, Ticket};
+use corelog_core::io::event::Event;
 use corelog_core::io::request::{
     Acks, Append, Delete, DeletedRange, Deletion, Fetch, FetchPart, GroupCall, Reply, Request,
 };
@@ -101,6 +102,20 @@ fn requests_wait_for_a_log_that_is_flushed_whether_it_leaves_or_stays() {
         assert!(replies[0] > 3 && replies[1..] == [3, 4, 2, to.into(), 0], "{replies:?}");
         assert_at_rest(&mut broker);
     }
+}
+
+#[test]
+fn a_request_whose_client_has_left_during_the_wait_is_not_carried_out() {
+    let (mut broker, index) = (filled(Directory::default(), 3), index_on(0));
+    broker.held_appends = Some(Vec::new());
+    broker.publish(&[pinned("1")]);
+    let before = |offset| DeletedRange::Before(Some(Offset(offset)));
+    let parts = vec![Deletion { partition: partition(index), range: before(2) }];
+    let (ticket, delete) = (Ticket(1 << 40), Request::Delete(Delete { parts, deadline: NEVER }));
+    broker.settle([(0, Event::Request(ticket, delete)), (0, Event::Cancel(ticket))].into());
+    end_flushes(&mut broker);
+    assert_eq!(broker.delete(index, before(0)), Ok(Offset(0)));
+    assert_at_rest(&mut broker);
 }
 
 #[test]
