@@ -267,7 +267,9 @@ impl Handovers {
         if delay.is_some() || !partitions.storage().is_working() {
             // An event ends a full disk, so this needs no deadline.
             self.pause(delay, partitions, cx);
-        } else if is_applied {
+        } else if !is_applied {
+            self.postpone_overdue(partitions, cx);
+        } else {
             self.advance_all(users, partitions, cx);
             self.begin_next(users, partitions, cx);
             let queued = self.queue.first().filter(|_| self.underway.len() < UNDERWAY);
@@ -287,6 +289,16 @@ impl Handovers {
         if let (Some(delay), Some(&(_, partition))) = (delay, self.queue.first()) {
             self.report(partition, delay, cx);
         }
+    }
+
+    /// No handover advances during a delta, however long that takes. Its requests must go on.
+    fn postpone_overdue(&mut self, partitions: &mut Partitions, cx: &mut Context<'_>) {
+        let now = cx.now.instant;
+        let overdue = self.underway.iter().filter(|(_, (_, until))| *until <= now);
+        for partition in Vec::from_iter(overdue.map(|(partition, _)| *partition)) {
+            self.postpone(partition, now.plus_ms(BUSY_MS), partitions, cx);
+        }
+        self.due = self.underway.values().map(|(_, until)| *until).chain(self.due).min();
     }
 
     fn begin_next(&mut self, users: &Users<'_>, partitions: &mut Partitions, cx: &mut Context<'_>) {
