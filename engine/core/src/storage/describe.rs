@@ -60,12 +60,13 @@ impl Storage {
     }
 
     /// The weight of all work since the last call, and those of the `most` heaviest logs that could
-    /// be handed over.
+    /// be handed over. That would abandon a running compaction.
     pub(crate) fn take_work(&mut self, most: usize) -> (u64, Vec<(TopicPartition, u64)>) {
         let (total, heaviest) = self.meter.take(most);
         let movable = heaviest.into_iter().filter_map(|one| {
             let partition = self.log(one.key).ok()?.partition();
-            self.log_delay(one.key).is_none().then_some((partition, one.weight))
+            let is_free = self.log_delay(one.key).is_none() && !self.cleaner.is_at(one.key);
+            is_free.then_some((partition, one.weight))
         });
         (total, movable.collect())
     }
