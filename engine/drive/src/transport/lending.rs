@@ -31,6 +31,10 @@ const MIN_ROOM_BYTES: usize = 32 << 10;
 /// Milliseconds for which a shard copies after it got no pipe.
 const PAUSE_MS: u64 = 10_000;
 
+/// Milliseconds for which a connection copies after its socket took less than it had room for, as
+/// with `tcp_notsent_lowat`. Each such send costs a pipe.
+const BACKOFF_MS: u64 = 100;
+
 const NEVER: Instant = Instant(u64::MAX);
 
 /// What the connections of a shard share.
@@ -135,6 +139,7 @@ pub(crate) struct LentPages {
     /// Unset if the connection must copy.
     socket: Option<Weak<OwnedFd>>,
     pages: RefCell<HeldPages>,
+    paused_until: Cell<Instant>,
 }
 
 impl LentPages {
@@ -146,6 +151,7 @@ impl LentPages {
             shard,
             socket: lends.then(|| Arc::downgrade(socket)),
             pages: RefCell::default(),
+            paused_until: Cell::default(),
         }
     }
 
@@ -153,7 +159,8 @@ impl LentPages {
     pub(crate) fn suits(&self, bytes: &[u8]) -> bool {
         is_worth_lending(bytes)
             && self.socket.is_some()
-            && self.shard.paused_until.get() <= self.shard.clock.instant()
+            && self.shard.paused_until.get().max(self.paused_until.get())
+                <= self.shard.clock.instant()
     }
 
     /// Sends the start of some bytes, and says how many. `None` if they are to be copied.
@@ -170,6 +177,9 @@ impl LentPages {
         let len = splice::lend(&bytes[..bytes.len().min(room)], &pipe).ok()?;
         let rest = if len < bytes.len() { Rest::Follows } else { rest };
         let drained = splice::drain(&pipe, &socket, len, rest);
+        if !drained.as_ref().is_ok_and(|count| *count == len) {
+            self.paused_until.set(shard.clock.instant().plus_ms(BACKOFF_MS));
+        }
         if let Ok(count @ 1..) = drained {
             let added = self.pages.borrow_mut().add(bytes.as_ptr().addr(), count);
             shard.held.update(|held| held + added);
