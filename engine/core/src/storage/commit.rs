@@ -1,5 +1,5 @@
 //! Group commit: at the end of a turn, everything appended goes into one journal write. While some
-//! are in flight the next one gathers; a single client never waits for a timer.
+//! are in flight the next one gathers; `gathering` says when it waits beyond that.
 
 mod formatting;
 mod headroom;
