@@ -293,7 +293,6 @@ impl Geometry {
             journal_file_bytes,
             journal_files,
             commits_in_flight: rng.within(1..=4) as usize,
-            gather_us: Rng::stream(capacity, "gathering").pick(&[0, 500, 10_000]),
             direct: DirectLimits {
                 least: rng.pick(least),
                 room: rng.pick(&[32_768, 131_072, 1 << 20]),

@@ -108,8 +108,6 @@ pub struct Journal {
     pub direct_bytes: u64,
     /// Whether they take the journal while that is faster: unless the operator has set the size.
     pub chooses_route: bool,
-    /// Microseconds that a write may wait for the clients of the previous one.
-    pub gather_us: u64,
 }
 
 impl Journal {
@@ -122,7 +120,6 @@ impl Journal {
             files: settings.count32("journal.files"),
             direct_bytes: settings.count("journal.direct.bytes"),
             chooses_route: settings.at("journal.direct.bytes", Source::Static).is_none(),
-            gather_us: settings.count("journal.gather.us"),
         }
     }
 

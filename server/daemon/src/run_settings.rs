@@ -228,7 +228,6 @@ fn limits(config: &Config) -> ShardLimits {
         // At most 64, says the table of settings.
         journal_files: u16::try_from(config.journal.files).unwrap_or(u16::MAX),
         commits_in_flight: COMMITS_IN_FLIGHT,
-        gather_us: config.journal.gather_us,
         direct: DirectLimits {
             least: config.journal.direct_bytes,
             choice: config.journal.chooses_route.then(RouteLimits::default),

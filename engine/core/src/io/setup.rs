@@ -58,8 +58,6 @@ pub struct ShardLimits {
     pub journal_files: u16,
     /// Commits in flight at once: 2 to 4.
     pub commits_in_flight: usize,
-    /// Microseconds that a commit may wait for the clients of the previous one.
-    pub gather_us: u64,
     /// What goes past the journal.
     pub direct: DirectLimits,
     /// Bytes of the slabs, whole blocks, into which a work thread copies a batch that fills two.
@@ -170,7 +168,6 @@ impl ShardLimits {
             journal_file_bytes: 1 << 20,
             journal_files: 4,
             commits_in_flight: 3,
-            gather_us: 0,
             direct: DirectLimits::NOTHING,
             copy_slab_bytes: COPY_SLAB_BYTES,
             dirty_bytes: 1 << 20,

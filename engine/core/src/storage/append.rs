@@ -355,7 +355,6 @@ impl Storage {
         }
         let place = Candidate::of(slot, log, stored.queued);
         stored.queued = self.coalescer.on_append(place, append.batch.len() as u64, cx.now.instant);
-        self.commits.gathering.appended(append.batch.len() as u64, log.is_replicated());
         log.set_growth(growth);
         let before = log.tail_memory();
         let Append { header, batch: bytes, offsets, .. } = append;

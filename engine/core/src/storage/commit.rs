@@ -1,5 +1,5 @@
 //! Group commit: at the end of a turn, everything appended goes into one journal write. While some
-//! are in flight the next one gathers; `gathering` says when it waits beyond that.
+//! are in flight the next one gathers; at low load nothing waits for a timer.
 
 mod formatting;
 mod headroom;
@@ -21,7 +21,6 @@ use crate::little_endian::length_of;
 use crate::manifest::record::Record;
 use crate::position::Boundary;
 use crate::storage::direct::DirectWrite;
-use crate::storage::gathering::Gathering;
 use crate::storage::in_flight::{CommitsInFlight, Entries, InFlight, WriteState};
 use crate::storage::route::Routes;
 use crate::storage::{LogSlot, Operation, Queued, Readable, Storage, StorageNews};
@@ -61,7 +60,6 @@ pub(crate) struct Commits {
     incarnation: Incarnation,
     pub(super) in_flight: CommitsInFlight,
     max_in_flight: usize,
-    pub(super) gathering: Gathering,
     pub(super) routes: Option<Routes>,
     /// Logs with something to journal, first come, first served.
     pub(super) queue: VecDeque<LogSlot>,
@@ -87,7 +85,6 @@ impl Commits {
             incarnation: setup.incarnation,
             in_flight: CommitsInFlight::default(),
             max_in_flight: setup.limits.commits_in_flight.max(1),
-            gathering: Gathering::new(setup.limits.gather_us),
             routes: setup.limits.direct.choice.map(Routes::new),
             queue: VecDeque::new(),
             buffers: Vec::new(),
@@ -238,7 +235,7 @@ impl Storage {
         self.commits.routes.iter_mut().for_each(|routes| routes.advance(cx.now.instant));
         // What comes behind such a commit does not count before it, and would take room that it may
         // need.
-        if self.commits.gathering.waits(cx.now.instant) || self.commits.in_flight.any_lacks() {
+        if self.commits.in_flight.any_lacks() {
             return;
         }
         while self.commits.may_submit() && self.build_commit(cx) {}
@@ -354,7 +351,6 @@ impl Storage {
             buffer,
             bytes,
             runs,
-            batches: self.commits.gathering.submitted(),
             submitted,
             state,
             file,
@@ -396,7 +392,6 @@ impl Storage {
             self.commits.durable = commit.seq;
             let us = commit.age_us(cx.now.instant);
             self.flusher.pace.committed(us);
-            self.commits.gathering.durable(commit.batches, us, cx.now.instant);
             if let Some(routes) = &mut self.commits.routes {
                 routes.durable(commit.bytes, us);
             }

@@ -209,7 +209,6 @@ impl Storage {
         let times = [
             self.wants_turn.then(Instant::default),
             self.commits.seal_at(),
-            self.commits.gathering.deadline(),
             self.delay_deadline(),
             self.flusher.housekeeping_at(),
             self.deleted_files.next_deadline(),

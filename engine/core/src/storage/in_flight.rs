@@ -24,8 +24,6 @@ pub(super) struct InFlight {
     pub(super) bytes: CommitBytes,
     /// The number of runs that it refers to.
     pub(super) runs: usize,
-    /// Its batches whose clients are expected back (`gathering`).
-    pub(super) batches: u32,
     pub(super) submitted: Instant,
     pub(super) state: WriteState,
     pub(super) file: FileSlot,

@@ -37,7 +37,6 @@ mod direct;
 mod disk;
 mod erasure;
 mod flusher;
-mod gathering;
 mod handover;
 mod holdings;
 mod in_flight;

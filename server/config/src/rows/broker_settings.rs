@@ -122,12 +122,6 @@ const MACHINE: &[Setting] = &[
          this is set, each core tries that and the journal in turns, and takes the faster. `1GiB` \
          is never; then the largest batch is a quarter of a journal file.",
     ),
-    row("journal.gather.us", int(0, 10_000).of(Unit::Count)).default("500").doc(
-        "Microseconds that a journal write of a few small batches may wait for the clients that \
-         the previous write has answered, so that they share a sync. The time counts from the end \
-         of that write, and is no longer than that write took. Writes wait only while those \
-         clients keep returning in time; 0 is never.",
-    ),
     row("log.segment.recycle", Kind::Bool).default("true").doc(
         "A partition that gets more than 256 KiB/s writes its next segments over the files that \
          retention or compaction has freed of it, which is faster. Files that it does not use \

@@ -35,25 +35,3 @@ fn only_a_commit_that_may_be_full_overlaps_one_with_several_runs() {
         }
     }
 }
-
-#[test]
-fn a_small_batch_waits_for_the_clients_of_the_last_commit_but_not_for_long() {
-    // The sizes of the batches that follow a commit of two; whether they are answered at once.
-    for (sizes, at_once) in [(&[100][..], false), (&[100, 100], true), (&[LARGE], true)] {
-        let mut setup = setup(1, PARTITIONS);
-        setup.limits.gather_us = 500;
-        let mut world = World::new(setup);
-        assert_eq!(world.produce(append(0, 100)), Some(Ok(())));
-        world.disk = Disk::Hangs;
-        let first = world.ask(Request::Produce(vec![append(0, 100), append(1, 100)]));
-        world.pass(5);
-        world.disk = Disk::Works;
-        world.settle();
-        assert_eq!(world.answer(first), Some(Ok(())));
-        let ticket = world.ask(Request::Produce(sizes.iter().map(|of| append(0, *of)).collect()));
-        world.pass(0);
-        assert_eq!(world.answer(ticket).is_some(), at_once, "{sizes:?}");
-        world.pass(1);
-        assert!(at_once || world.answer(ticket) == Some(Ok(())), "{sizes:?}");
-    }
-}
