@@ -129,7 +129,7 @@ fn balanced(plan: &Plan) -> Refusal {
          connections: {connections}",
         plan.percent_of_mean
     );
-    Refusal::new(found, "nothing to do; `shards.balance.enable=false` turns this off")
+    Refusal::new(found, "no action is needed; `shards.balance.enable=false` turns this off")
 }
 
 fn rebalanced(group: &GroupId, rebalance: &Rebalance) -> (Severity, Refusal) {

@@ -224,7 +224,7 @@ fn a_classic_group_keeps_its_members_and_their_waiting_joins() {
         assignments: Vec::new(),
     };
     assert!(pin(&mut broker, "0") && serving(&broker, index) == [0]);
-    let synced = ask(&mut broker, group::Request::Sync(sync.into()));
+    let synced = ask(&mut broker, group::Request::Sync(sync));
     assert!(matches!(synced, Some(Reply::Group(Ok(group::Reply::Sync(Ok(_)))))), "{synced:?}");
 
     broker.held_appends = Some(Vec::new());

@@ -93,7 +93,7 @@ fn follow(address: &str, topic: &str, is_over: &AtomicBool) {
             assert_eq!(answer.error_code, ErrorCode::None);
             let next = &mut next[answer.partition_index as usize];
             let records = answer.records.as_ref().and_then(|records| records.as_bytes());
-            for part in records.into_iter().flat_map(|records| batch::split(records)) {
+            for part in records.into_iter().flat_map(batch::split) {
                 assert_eq!(part.expect("a batch").0.base_offset.0, *next);
                 *next += 1;
             }
