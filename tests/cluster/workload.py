@@ -51,7 +51,7 @@ from .client import (
 )
 from .crossing import Crossing
 from .launch import Cluster
-from .nodes import java
+from .nodes import JavaBroker, java
 from .security import CLIENT
 
 GROUP_SESSION_MS = 10_000
@@ -63,7 +63,11 @@ LARGE_BYTES, LARGE_EVERY = 70_000, 200
 
 
 class Ledger(Client):
-    """An idempotent producer with acks=all that never gives up a record, so no send may fail."""
+    """An idempotent producer with acks=all that never gives up a record, so no send may fail.
+
+    It pipelines its requests unless the cluster has a Java broker. If that becomes the leader
+    between two of them, librdkafka raises its epoch and stores a batch twice (its issue 4953).
+    """
 
     pause_s = 0.1
 
@@ -72,8 +76,10 @@ class Ledger(Client):
         self.topic, self.per_tick = topic, per_tick
         self.sent = 0
         self.acknowledged: list[list[Numbered]] = [[] for _ in range(count)]
+        has_java = any(isinstance(one, JavaBroker) for one in cluster.brokers)
         self.producer = Producer(self.settings | {
             "enable.idempotence": True, "acks": "all", "message.timeout.ms": 0,
+            "max.in.flight": 1 if has_java else 5,
             "request.timeout.ms": 4000, "queue.buffering.max.kbytes": 32 << 10})
 
     def send(self, size: int) -> None:
