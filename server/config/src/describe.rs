@@ -31,6 +31,8 @@ pub(super) const ONLY_WHEN_SET: [&str; 4] = [
     roles::CLUSTER_WIDE[1],
 ];
 
+const MIN_ISR: &str = "min.insync.replicas";
+
 /// One entry of a DescribeConfigs response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigEntry {
@@ -168,39 +170,69 @@ pub fn describe_mirrors(stored: &BTreeMap<String, String>) -> impl Iterator<Item
     })
 }
 
-/// The settings of a topic that sets `overrides`, by name.
-#[must_use]
-pub fn describe_topic(config: &Config, overrides: &BTreeMap<String, String>) -> Vec<ConfigEntry> {
-    describe_topic_keys(config, overrides, |_| true)
+/// Describes the topics of one request. What topics inherit from the broker is nearly all of the
+/// work, so each such entry is made once, in the form `T` of the response, and then cloned.
+pub struct TopicDescriber<'a, T> {
+    settings: &'a Settings,
+    show: Box<dyn Fn(ConfigEntry) -> T + Send + 'a>,
+    /// By the rows of the table. Empty until a topic is described.
+    inherited: Vec<Option<T>>,
+    /// The default of `min.insync.replicas` in `inherited`.
+    min_isr: u32,
 }
 
-/// Like [`describe_topic`], at the cost of only those settings whose names are wanted.
-#[must_use]
-pub fn describe_topic_keys(
-    config: &Config,
-    overrides: &BTreeMap<String, String>,
-    is_wanted: impl Fn(&str) -> bool,
-) -> Vec<ConfigEntry> {
-    let settings = config.settings();
-    let (values, _) = TopicValues::new(settings, overrides);
-    let describe = |setting: &'static Setting| {
-        let own = values.own(setting.name).map(|value| SynonymValue {
-            name: setting.name.into(),
-            value: setting.shown(value),
-            source: Source::Topic,
-        });
-        let synonyms = own.into_iter().chain(inherited_synonyms(settings, setting)).collect();
-        entry(setting, setting.name, values.effective(setting).as_ref(), synonyms)
-    };
-    let is_shown = |row: &&Setting| {
-        !table::is_described_only_when_set(row.name) || values.own(row.name).is_some()
-    };
-    table::topic().filter(|row| is_wanted(row.name)).filter(is_shown).map(describe).collect()
+impl<'a, T: Clone> TopicDescriber<'a, T> {
+    /// `show` gives an entry the form of the response.
+    pub fn new(config: &'a Config, show: impl Fn(ConfigEntry) -> T + Send + 'a) -> Self {
+        let (settings, show) = (config.settings(), Box::new(show));
+        TopicDescriber { settings, show, inherited: Vec::new(), min_isr: 0 }
+    }
+
+    /// The wanted settings of a topic that sets `overrides`, by name. `min_isr` is the default that
+    /// its replicas imply.
+    pub fn describe(
+        &mut self,
+        overrides: &BTreeMap<String, String>,
+        min_isr: u32,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Vec<T> {
+        let (settings, show) = (self.settings, &self.show);
+        let (values, _) = TopicValues::new(settings, overrides);
+        let describe = |setting: &'static Setting| {
+            let own = values.own(setting.name).map(|value| SynonymValue {
+                name: setting.name.into(),
+                value: setting.shown(value),
+                source: Source::Topic,
+            });
+            let synonyms = own.into_iter().chain(inherited_synonyms(settings, setting)).collect();
+            let mut one =
+                entry(setting, setting.name, values.effective(setting).as_ref(), synonyms);
+            show_default_min_isr(std::slice::from_mut(&mut one), min_isr);
+            show(one)
+        };
+        let has_other_min_isr = std::mem::replace(&mut self.min_isr, min_isr) != min_isr;
+        self.inherited.resize(table::topic().count(), None);
+        let mut described = Vec::new();
+        for (row, inherited) in table::topic().zip(&mut self.inherited) {
+            if has_other_min_isr && row.name == MIN_ISR {
+                *inherited = None;
+            }
+            if !is_wanted(row.name) {
+                continue;
+            }
+            if values.own(row.name).is_some() {
+                described.push(describe(row));
+            } else if !table::is_described_only_when_set(row.name) {
+                described.push(inherited.get_or_insert_with(|| describe(row)).clone());
+            }
+        }
+        described
+    }
 }
 
 /// Gives an unset `min.insync.replicas` among some settings the value that the replicas imply.
 pub fn show_default_min_isr(entries: &mut [ConfigEntry], min_isr: u32) {
-    for entry in entries.iter_mut().filter(|entry| entry.name == "min.insync.replicas") {
+    for entry in entries.iter_mut().filter(|entry| entry.name == MIN_ISR) {
         if entry.source == Source::Default {
             entry.value = Some(min_isr.to_string());
         }

@@ -1,11 +1,12 @@
 //! DescribeConfigs: values, sources, synonyms.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use super::super::broker::Config;
 use super::super::config_type::ConfigType;
 use super::super::describe::{
-    ConfigEntry, ONLY_WHEN_SET, describe_broker, describe_cluster, describe_topic,
+    ConfigEntry, ONLY_WHEN_SET, TopicDescriber, describe_broker, describe_cluster,
 };
 use super::super::fixed::FIXED;
 use super::super::origin::Source;
@@ -149,6 +150,38 @@ fn a_topic_setting() {
     let config = dynamic(&[("log.retention.bytes", "2")], &[], "");
     let entry = find(describe_topic(&config, &map(&[])), "retention.bytes");
     assert_eq!(line(&entry), "2 3 [log.retention.bytes=2/3 log.retention.bytes=-1/5]");
+}
+
+fn describe_topic(config: &Config, overrides: &BTreeMap<String, String>) -> Vec<ConfigEntry> {
+    TopicDescriber::new(config, |entry| entry).describe(overrides, 1, |_| true)
+}
+
+#[test]
+fn topics_share_only_what_they_inherit() {
+    let (config, made) = (toml(""), AtomicUsize::new(0));
+    let all = describe_topic(&config, &map(&[])).len();
+    let mut shared = TopicDescriber::new(&config, |entry| {
+        made.fetch_add(1, Ordering::Relaxed);
+        entry
+    });
+    let own = [("retention.ms", "7"), ("min.insync.replicas", "3")];
+    // A topic's configs, its default minimum, the end of the wanted names; the entries made for it.
+    for (overrides, min_isr, wanted, expected) in [
+        (&own[..], 1, "", all),
+        (&[], 1, "", 2),
+        (&[], 1, "", 0),
+        (&own[..1], 1, "", 1),
+        (&[], 2, ".bytes", 0),
+        (&[], 2, "", 1),
+        (&own[..], 1, "", 2),
+        (&[], 1, "", 1),
+    ] {
+        let (overrides, is_wanted) = (map(overrides), |name: &str| name.ends_with(wanted));
+        let mut alone = TopicDescriber::new(&config, |entry| entry);
+        let found = shared.describe(&overrides, min_isr, is_wanted);
+        assert_eq!(found, alone.describe(&overrides, min_isr, is_wanted));
+        assert_eq!(made.swap(0, Ordering::Relaxed), expected, "{overrides:?} {min_isr} {wanted}");
+    }
 }
 
 #[test]

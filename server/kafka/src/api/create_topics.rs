@@ -32,12 +32,14 @@ use crate::tiering_rules;
 use crate::topic_creation;
 use crate::translate::{self, ApiError};
 use corelog_config::broker::Config;
-use corelog_config::describe::{describe_topic, show_default_min_isr};
+use corelog_config::describe::{ConfigEntry, TopicDescriber};
 use corelog_config::topic::{TopicConfig, without_nulls};
 use corelog_core::metadata::replica_defaults;
 
 /// Memory for the settings of a created topic.
 const SETTINGS: u64 = 6_400;
+
+type Describer<'a> = TopicDescriber<'a, CreatableTopicConfigs>;
 
 impl Handler for CreateTopicsRequest {
     /// The response lists the settings of every topic.
@@ -55,8 +57,9 @@ impl Handler for CreateTopicsRequest {
         mutations.end().await;
         let (config, access) = (call.broker.live_config(), call.access());
         call.respond_offloaded(move || {
+            let mut describer = describer(&config);
             let answered = results.into_iter().map(|result| {
-                let mut topic = answer(&config, result);
+                let mut topic = answer(&mut describer, result);
                 access.hide_configs(&mut topic);
                 topic
             });
@@ -203,31 +206,36 @@ fn partitions(config: &Config, topic: &NewTopic) -> u32 {
     }
 }
 
-pub(crate) fn answer(config: &Arc<Config>, decision: Decision) -> CreatableTopicResult {
+/// Describes the settings of the topics that a request has created.
+pub(crate) fn describer(config: &Config) -> Describer<'_> {
+    TopicDescriber::new(config, |entry: ConfigEntry| CreatableTopicConfigs {
+        name: shared_name(entry.name),
+        value: entry.value.map(Str::from),
+        read_only: entry.read_only,
+        config_source: entry.source as i8,
+        is_sensitive: entry.sensitive,
+    })
+}
+
+pub(crate) fn answer(describer: &mut Describer<'_>, decision: Decision) -> CreatableTopicResult {
     let result = match decision {
         Ok(result) => result,
         Err((name, error)) => return failed(Str::from(name.to_string()), error),
     };
     let name = Str::from(result.name.to_string());
     match result.result {
-        Ok(created) => created_topic(config, name, &created),
+        Ok(created) => created_topic(describer, name, &created),
         Err(refusal) => failed(name, translate::create(&refusal)),
     }
 }
 
-fn created_topic(config: &Arc<Config>, name: Str, created: &Created) -> CreatableTopicResult {
-    let mut configs = describe_topic(config, &created.configs);
-    show_default_min_isr(
-        &mut configs,
-        replica_defaults::min_isr(created.replication_factor.into()),
-    );
-    let configs = configs.into_iter().map(|entry| CreatableTopicConfigs {
-        name: shared_name(entry.name),
-        value: entry.value.map(Str::from),
-        read_only: entry.read_only,
-        config_source: entry.source as i8,
-        is_sensitive: entry.sensitive,
-    });
+fn created_topic(
+    describer: &mut Describer<'_>,
+    name: Str,
+    created: &Created,
+) -> CreatableTopicResult {
+    let min_isr = replica_defaults::min_isr(created.replication_factor.into());
+    let configs = describer.describe(&created.configs, min_isr, |_| true);
     let clamped = created.clamped_from.map(|factor| {
         let now = created.replication_factor;
         Str::from(format!(
@@ -240,7 +248,7 @@ fn created_topic(config: &Arc<Config>, name: Str, created: &Created) -> Creatabl
         error_message: clamped,
         num_partitions: created.partitions as i32,
         replication_factor: created.replication_factor as i16,
-        configs: Some(configs.collect()),
+        configs: Some(configs),
         ..CreatableTopicResult::default()
     }
 }

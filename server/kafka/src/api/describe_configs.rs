@@ -27,8 +27,8 @@ use crate::logger_configs;
 use crate::translate::ApiError;
 use corelog_config::broker::Config;
 use corelog_config::describe::{
-    ConfigEntry, SynonymValue, describe_broker, describe_client_metrics, describe_cluster,
-    describe_group, describe_mirrors, describe_topic_keys, show_default_min_isr,
+    ConfigEntry, SynonymValue, TopicDescriber, describe_broker, describe_client_metrics,
+    describe_cluster, describe_group, describe_mirrors, show_default_min_isr,
 };
 use corelog_config::origin::Origin;
 
@@ -39,6 +39,8 @@ const FEW: usize = 10;
 const TOPIC_SETTINGS: u64 = 12 << 10;
 const BROKER_SETTINGS: u64 = 144 << 10;
 const GROUP_SETTINGS: u64 = 4 << 10;
+
+type Topics<'a> = TopicDescriber<'a, DescribeConfigsResourceResult>;
 
 impl Handler for DescribeConfigsRequest {
     const COST: Cost<Self> = Cost { extra: settings, ..Cost::DEFAULT };
@@ -77,13 +79,14 @@ fn describe(
     access: &Access,
     request: &DescribeConfigsRequest,
 ) -> DescribeConfigsResponse {
+    let mut topics = describer(config, request);
     let results = request.resources.iter().map(|one| {
         match access.check_configs(
             Operation::DescribeConfigs,
             one.resource_type,
             &one.resource_name,
         ) {
-            Ok(()) => describe_resource(config, image, request, one),
+            Ok(()) => describe_resource(config, image, request, one, &mut topics),
             Err(error) => refused(one, error),
         }
     });
@@ -105,24 +108,34 @@ pub(crate) fn refused(
     }
 }
 
+/// Describes the topics of a request.
+pub(crate) fn describer<'a>(config: &'a Config, request: &'a DescribeConfigsRequest) -> Topics<'a> {
+    TopicDescriber::new(config, |entry| shown(request, entry))
+}
+
 /// The result for one resource of a request.
 pub(crate) fn describe_resource(
     config: &Arc<Config>,
     image: &Image,
     request: &DescribeConfigsRequest,
     resource: &DescribeConfigsResource,
+    topics: &mut Topics<'_>,
 ) -> DescribeConfigsResult {
     let keys = resource.configuration_keys.as_ref().filter(|keys| !keys.is_empty());
     let keys: Option<BTreeSet<&str>> = keys.map(|keys| keys.iter().map(|key| &**key).collect());
     let is_wanted = |name: &str| keys.as_ref().is_none_or(|keys| keys.contains(name));
-    let found = find(config, image, resource, &is_wanted);
-    let (error, entries) = match found {
-        Ok(entries) => (None, entries),
+    let found = match resource.resource_type {
+        TOPIC => topic(topics, image, &resource.resource_name, &is_wanted),
+        _ => find(config, image, resource).map(|entries| {
+            let wanted = entries.into_iter().filter(|entry| is_wanted(&entry.name));
+            wanted.map(|entry| shown(request, entry)).collect()
+        }),
+    };
+    let (error, mut configs) = match found {
+        Ok(configs) => (None, configs),
         Err(error) => (Some(error), Vec::new()),
     };
     let (error_code, error_message) = ApiError::fields(error);
-    let wanted = entries.into_iter().filter(|entry| is_wanted(&entry.name));
-    let mut configs: Vec<_> = wanted.map(|entry| shown(request, entry)).collect();
     if config.cluster.is_some()
         && resource.resource_type == BROKER
         && resource.resource_name.is_empty()
@@ -142,14 +155,13 @@ pub(crate) fn describe_resource(
     }
 }
 
+/// The settings of anything but a topic.
 fn find(
     config: &Arc<Config>,
     image: &Image,
     resource: &DescribeConfigsResource,
-    is_wanted: &dyn Fn(&str) -> bool,
 ) -> Result<Vec<ConfigEntry>, ApiError> {
     match resource.resource_type {
-        TOPIC => topic(config, image, &resource.resource_name, is_wanted),
         BROKER => broker(config, image, &resource.resource_name),
         BROKER_LOGGER => logger_configs::describe(config.node_id, &resource.resource_name),
         GROUP => group(config, image, &resource.resource_name),
@@ -163,20 +175,21 @@ fn find(
 }
 
 fn topic(
-    config: &Arc<Config>,
+    topics: &mut Topics<'_>,
     image: &Image,
     topic: &str,
     is_wanted: &dyn Fn(&str) -> bool,
-) -> Result<Vec<ConfigEntry>, ApiError> {
+) -> Result<Vec<DescribeConfigsResourceResult>, ApiError> {
     name::check(topic)
         .map_err(|fault| ApiError::new(ErrorCode::InvalidTopicException, fault.to_string()))?;
     let topic =
         image.topic(topic).ok_or_else(|| ApiError::from(ErrorCode::UnknownTopicOrPartition))?;
-    let mut entries = describe_topic_keys(config, &topic.configs, is_wanted);
     let first = topic.partition(PartitionIndex(0));
-    show_default_min_isr(&mut entries, first.as_ref().map_or(1, replica_defaults::min_isr_of));
+    let min_isr = first.as_ref().map_or(1, replica_defaults::min_isr_of);
+    let mut entries = topics.describe(&topic.configs, min_isr, is_wanted);
     // Internal topics never cache.
-    for entry in entries.iter_mut().filter(|it| it.name == "write.caching" && topic.is_internal()) {
+    for entry in entries.iter_mut().filter(|it| &*it.name == "write.caching" && topic.is_internal())
+    {
         entry.value = Some("false".into());
     }
     Ok(entries)

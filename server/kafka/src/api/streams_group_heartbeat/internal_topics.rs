@@ -51,7 +51,8 @@ async fn create_here(call: &Call, topics: Vec<CreatableTopic>) -> Option<(Str, S
     mutations.end().await;
     let config = call.broker.live_config();
     let failed = decisions.into_iter().filter(|it| !it.as_ref().is_ok_and(|it| it.result.is_ok()));
-    let mut all = failed.map(|decision| create_topics::answer(&config, decision)).chain(refused);
+    let mut describer = create_topics::describer(&config);
+    let mut all = failed.map(|one| create_topics::answer(&mut describer, one)).chain(refused);
     let first = all.find(|result| result.error_code != ErrorCode::TopicAlreadyExists)?;
     let why = first.error_message.as_deref().unwrap_or(first.error_code.name()).to_owned();
     Some((first.name, why))

@@ -6,7 +6,7 @@ use corelog_wire::messages::describe_configs::{
     DescribeConfigsRequest, DescribeConfigsResponse, DescribeConfigsResult,
 };
 
-use crate::api::describe_configs::{describe_resource, refused, settings};
+use crate::api::describe_configs::{describe_resource, describer, refused, settings};
 use crate::controller::admin::{live_config, yield_now};
 use crate::controller::call::{ControllerCall, ControllerHandler};
 use crate::limits::{Limit, LogLimit};
@@ -27,11 +27,12 @@ impl ControllerHandler for DescribeConfigsRequest {
         }
         let (config, access) = (live_config(call, &image), call.access());
         let mut results = Vec::with_capacity(self.resources.len());
+        let mut topics = describer(&config, self);
         for resource in &self.resources {
             yield_now().await;
             let (kind, name) = (resource.resource_type, &resource.resource_name);
             results.push(match access.check_configs(Operation::DescribeConfigs, kind, name) {
-                Ok(()) => describe_resource(&config, &image, self, resource),
+                Ok(()) => describe_resource(&config, &image, self, resource, &mut topics),
                 Err(error) => refused(resource, error),
             });
         }

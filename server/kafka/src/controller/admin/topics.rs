@@ -49,12 +49,13 @@ impl ControllerHandler for CreateTopicsRequest {
         let created: u32 = if self.validate_only { 0 } else { results.iter().map(created).sum() };
         let throttle_time_ms = quota.end(u64::from(created), call.quorum.now());
         let mut topics = Vec::with_capacity(results.len() + refused.len());
+        let mut describer = create_topics::describer(&config);
         for result in results {
             yield_now().await;
             if result.result.is_ok() && !self.validate_only {
                 access.audit_change(create_topics::audit_line(&result));
             }
-            let mut topic = create_topics::answer(&config, Ok(result));
+            let mut topic = create_topics::answer(&mut describer, Ok(result));
             access.hide_configs(&mut topic);
             topics.push(topic);
         }
