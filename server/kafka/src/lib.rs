@@ -34,6 +34,7 @@ mod fetch_sessions;
 mod findings;
 mod forwarding;
 mod grants;
+mod group_descriptions;
 mod groups;
 mod high_watermarks;
 mod internal_topics;

@@ -1,6 +1,7 @@
 //! `corelog group`, of groups with and without members.
 
 use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::describe_groups::DescribeGroupsRequest;
 use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
 use corelog_wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
@@ -12,6 +13,7 @@ use serde_json::{Value, json};
 
 use crate::broker::{BrokerProcess, Directory};
 use crate::member::GroupMember;
+use crate::waits::wait_until;
 use crate::wire::RawConnection;
 use crate::{json, printed, refused, text};
 
@@ -219,4 +221,25 @@ fn a_fetch_of_all_offsets_leaves_out_a_deleted_topic_before_its_sweep() {
     let response =
         connection.call(7, &OffsetFetchRequest { group_id, topics, ..Default::default() });
     assert_eq!(response.topics[0].partitions[0].committed_offset, -1);
+}
+
+#[test]
+fn many_groups_are_described_in_the_order_of_the_request() {
+    let directory = Directory::new();
+    let broker = broker(&directory);
+    reset(&broker, &["--to", "earliest"]);
+    let name =
+        |at| if [0, 40, 41, 99].contains(&at) { "g".into() } else { format!("g{at}").into() };
+    let request =
+        DescribeGroupsRequest { groups: (0..100).map(name).collect(), ..Default::default() };
+    let mut connection = RawConnection::open(broker.address());
+    let mut found = Vec::new();
+    wait_until("all coordinators have loaded", || {
+        found = connection.call(5, &request).groups;
+        found.iter().all(|group| group.error_code == ErrorCode::None)
+    });
+    let states = Vec::from_iter(found.iter().map(|one| (&one.group_id, &*one.group_state)));
+    let expected =
+        request.groups.iter().map(|id| (id, if &**id == "g" { "Empty" } else { "Dead" }));
+    assert_eq!(states, Vec::from_iter(expected));
 }

@@ -23,6 +23,7 @@ use crate::api::Handler;
 use crate::authorization::Access;
 use crate::call::Call;
 use crate::cost::Cost;
+use crate::group_descriptions::Descriptions;
 use crate::groups;
 use crate::translate::{self, ApiError};
 
@@ -52,18 +53,16 @@ impl Handler for ConsumerGroupDescribeRequest {
         }
         let (access, include) = (call.access(), self.include_authorized_operations);
         let mut groups = Vec::with_capacity(self.group_ids.len());
-        for group_id in self.group_ids {
-            if let Err(error) = access.require(Operation::Describe, ResourceType::Group, &group_id)
-            {
-                call.broker.shard.yield_if_needed().await;
-                groups.push(DescribedConsumerGroup { group_id, ..denied(error) });
-                continue;
-            }
-            let question = Request::DescribeConsumer((*group_id).into());
-            let answer = match call.may_grow() {
-                _ if group_id.is_empty() => Err(GroupError::InvalidGroupId),
-                true => groups::ask(&call.broker, &group_id, question).await,
-                false => Err(GroupError::LoadInProgress),
+        let mut all = Descriptions::of(self.group_ids, |id| Request::DescribeConsumer(id.into()));
+        while let Some((group_id, answer)) = all.take(&call, &access).await {
+            let answer = match answer {
+                Ok(_) if group_id.is_empty() => Err(GroupError::InvalidGroupId),
+                Ok(answer) => answer,
+                Err(error) => {
+                    call.broker.shard.yield_if_needed().await;
+                    groups.push(DescribedConsumerGroup { group_id, ..denied(error) });
+                    continue;
+                }
             };
             let group = match answer {
                 Ok(Reply::DescribeConsumer(Ok(group))) => {

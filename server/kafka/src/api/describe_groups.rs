@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use corelog_core::acl::{Operation, ResourceType};
+use corelog_core::acl::ResourceType;
 use corelog_core::group::history::Rebalance;
 use corelog_core::group::request::{
     DescribedMember, Description, GroupError, Refused, Reply, Request,
@@ -18,6 +18,7 @@ use corelog_wire::text::Str;
 use crate::api::Handler;
 use crate::call::Call;
 use crate::cost::Cost;
+use crate::group_descriptions::Descriptions;
 use crate::{groups, translate};
 
 /// From this version on a missing group is an error. Before, its state is `Dead`.
@@ -35,21 +36,15 @@ impl Handler for DescribeGroupsRequest {
         let version = call.header.version;
         let (access, include) = (call.access(), self.include_authorized_operations);
         let mut groups = Vec::with_capacity(self.groups.len());
-        for group_id in self.groups {
-            if !access.allows(Operation::Describe, ResourceType::Group, &group_id) {
+        let mut all = Descriptions::of(self.groups, |id| Request::Describe(id.into()));
+        while let Some((group_id, answer)) = all.take(&call, &access).await {
+            let Ok(answer) = answer else {
                 call.broker.shard.yield_if_needed().await;
                 let error_code = ErrorCode::GroupAuthorizationFailed;
                 groups.push(DescribedGroup { group_id, error_code, ..DescribedGroup::default() });
                 continue;
-            }
-            let allowed = access.operations_if(include, ResourceType::Group, &group_id);
-            let (question, history) =
-                (Request::Describe((*group_id).into()), Request::History((*group_id).into()));
-            let may_grow = call.may_grow();
-            let answer = match may_grow {
-                true => groups::ask(&call.broker, &group_id, question).await,
-                false => Err(GroupError::LoadInProgress),
             };
+            let allowed = access.operations_if(include, ResourceType::Group, &group_id);
             let group = match answer {
                 Ok(Reply::Describe(Ok(description))) => described(*description, allowed),
                 Ok(Reply::Describe(Err(refused))) => missing(version, refused, allowed),
@@ -58,8 +53,11 @@ impl Handler for DescribeGroupsRequest {
                     missing(version, Refused { error: GroupError::Unknown, why: None }, allowed)
                 }
             };
-            let history = match may_grow && self.include_history {
-                true => rebalances(groups::ask(&call.broker, &group_id, history).await),
+            let history = match self.include_history && call.may_grow() {
+                true => {
+                    let question = Request::History((*group_id).into());
+                    rebalances(groups::ask(&call.broker, &group_id, question).await)
+                }
                 false => Vec::new(),
             };
             let group = DescribedGroup { group_id, history, ..group };
