@@ -17,6 +17,16 @@ const SLOW_ATTEMPT: Duration = Duration::from_secs(1);
 /// Of quick failures, so many in a row make the metadata suspect.
 const FAILURES_PER_BROKER: u32 = 10;
 
+/// The first pause between two attempts of the blocking client, and the longest.
+const FIRST_PAUSE: Duration = Duration::from_millis(2);
+const LONGEST_PAUSE: Duration = Duration::from_millis(100);
+
+/// The pause after so many earlier pauses. It doubles from a short one, because a new log, a
+/// coordinator or a change of the metadata is usually ready within milliseconds.
+pub(crate) fn pause_after(pauses: u32) -> Duration {
+    FIRST_PAUSE.saturating_mul(2_u32.saturating_pow(pauses)).min(LONGEST_PAUSE)
+}
+
 /// A broker that is cut off from the controllers keeps naming the old leaders.
 pub(crate) fn suggests_stale_metadata(failures: u32, last_attempt: Duration) -> bool {
     last_attempt > SLOW_ATTEMPT || failures.is_multiple_of(FAILURES_PER_BROKER)
@@ -73,6 +83,12 @@ mod tests {
 
     use super::*;
     use crate::failure::{Failure, Fault};
+
+    #[test]
+    fn pauses_double_up_to_a_limit() {
+        let pauses = [0, 1, 5, 6, u32::MAX].map(|pauses| pause_after(pauses).as_millis());
+        assert_eq!(pauses, [2, 4, 64, 100, 100]);
+    }
 
     #[test]
     fn one_slow_failure_or_ten_quick_ones_change_the_broker() {

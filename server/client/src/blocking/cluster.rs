@@ -5,6 +5,7 @@ use std::marker::PhantomData;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::metadata::{MetadataRequest, MetadataResponse};
 
@@ -14,11 +15,11 @@ use crate::error::ClientError;
 use crate::failure::{Failure, Fault};
 use crate::isolation::Isolation;
 use crate::lookup::{metadata_request, named};
+use crate::retry::pause_after;
 use crate::topic::{Topic, address};
 
 /// How long a topic may take to show up: a broker of a cluster learns of a new one with a delay.
 const TOPIC_PATIENCE: Duration = Duration::from_secs(1);
-const TOPIC_PAUSE: Duration = Duration::from_millis(100);
 
 /// The brokers known so far. `E` is the error type of the program.
 #[derive(Debug)]
@@ -74,19 +75,30 @@ impl<E: Fault> Cluster<E> {
     /// The topic of this name. It is not created.
     ///
     /// # Errors
-    /// [`Failure::NoTopic`], after a moment.
+    /// [`Failure::NoTopic`]; in a cluster, after a moment.
     pub fn topic(&mut self, name: &str) -> Result<Topic, E> {
         let deadline = Instant::now() + TOPIC_PATIENCE;
+        let mut pauses = 0;
         loop {
             match self.find_topic(name)? {
                 Some(topic) => return Ok(topic),
-                None if Instant::now() > deadline => {
+                None if self.is_single_node() || Instant::now() > deadline => {
                     return Err(Failure::NoTopic(name.to_owned()).into());
                 }
                 None => self.suspect(),
             }
-            thread::sleep(TOPIC_PAUSE);
+            thread::sleep(pause_after(pauses));
+            pauses += 1;
         }
+    }
+
+    /// Whether this is a single node of Corelog, which applies a change before it confirms it. The
+    /// only broker of a cluster may lag behind its controller. Every release of Kafka that has
+    /// share groups forwards AddRaftVoter, and so does a broker of a Corelog cluster.
+    fn is_single_node(&self) -> bool {
+        !self.has_several
+            && self.bootstrap.supports("share.version")
+            && !self.bootstrap.serves(ApiKey::AddRaftVoter as i16)
     }
 
     /// The topic of this name, if one broker knows it now.

@@ -7,11 +7,12 @@ use std::time::{Duration, Instant};
 use super::cluster::{Cluster, topic_at};
 use crate::connection::Connection;
 use crate::failure::Fault;
+use crate::retry::pause_after;
 use crate::topic::Topic;
 
 /// For all brokers together. The change is committed, so a slow broker does not fail the command.
 const PATIENCE: Duration = Duration::from_secs(3);
-const PAUSE: Duration = Duration::from_millis(20);
+const LONGEST_PAUSE: Duration = Duration::from_millis(20);
 
 impl<E: Fault> Cluster<E> {
     /// Until each broker that responds has the topic as expected, or does not have it.
@@ -27,10 +28,12 @@ impl<E: Fault> Cluster<E> {
         let deadline = Instant::now() + PATIENCE;
         for node in self.brokers().unwrap_or_default() {
             (self.context.progress)(format_args!("waiting for broker {node} to apply the change"));
+            let mut pauses = 0;
             while Instant::now() < deadline
                 && matches!(self.briefly(node, |broker| has_applied(node, broker)), Ok(false))
             {
-                thread::sleep(PAUSE);
+                thread::sleep(pause_after(pauses).min(LONGEST_PAUSE));
+                pauses += 1;
             }
         }
     }

@@ -6,12 +6,11 @@ use std::time::{Duration, Instant};
 use super::cluster::Cluster;
 use crate::connection::Connection;
 use crate::failure::Fault;
-use crate::retry::{is_transient, leaves_doubt, suggests_stale_metadata};
+use crate::retry::{is_transient, leaves_doubt, pause_after, suggests_stale_metadata};
 use crate::topic::{Topic, by_leader};
 
-const PAUSE: Duration = Duration::from_millis(100);
 /// On a single node: five seconds in all.
-const TRIES: u32 = 50;
+const TRIES: u32 = 55;
 
 const FIRST_WARNING: Duration = Duration::from_secs(10);
 const NEXT_WARNING: Duration = Duration::from_secs(60);
@@ -61,7 +60,7 @@ impl Retries {
         if suggests_stale_metadata(self.failures, self.began.elapsed()) {
             cluster.suspect();
         }
-        thread::sleep(PAUSE);
+        thread::sleep(pause_after(self.failures - 1));
         self.began = Instant::now();
         Ok(())
     }

@@ -5,10 +5,12 @@ use std::net::TcpListener;
 use std::thread::{self, JoinHandle};
 
 use corelog_wire::header::{RequestHeader, encode_response};
-use corelog_wire::messages::metadata::{MetadataRequest, MetadataResponse};
+use corelog_wire::messages::metadata::{MetadataRequest, MetadataResponse, MetadataResponseTopic};
 use corelog_wire::reader::Reader;
 
 use super::*;
+use crate::blocking::{Cluster, Context};
+use crate::failure::Failure;
 
 const OPTIONS: Options = Options::new("test", Duration::from_secs(30));
 
@@ -76,6 +78,43 @@ fn an_older_broker_is_understood_and_asked_in_its_versions() {
         let versions: Vec<i16> = asked.iter().map(|header| header.version).collect();
         assert_eq!(versions, [asked_in, vec![expected]].concat());
         assert_eq!(asked[1].client_id, OPTIONS.client_id);
+    }
+}
+
+#[test]
+fn a_missing_topic_is_asked_for_again_unless_the_broker_is_a_single_node() {
+    let newest = ApiVersionsRequest::SERVED.max;
+    let metadata = |id, error_code| {
+        let topic =
+            MetadataResponseTopic { name: Some("t".into()), error_code, ..Default::default() };
+        response(12, id, &MetadataResponse { topics: vec![topic], ..Default::default() })
+    };
+    // A single node, the only broker of a cluster, and an old Kafka. The third answer has it.
+    for (feature, api, lookups) in [
+        ("share.version", ApiKey::Fetch, 1),
+        ("share.version", ApiKey::AddRaftVoter, 3),
+        ("metadata.version", ApiKey::Fetch, 3),
+    ] {
+        let versions = ApiVersionsResponse {
+            api_keys: vec![row(ApiKey::Metadata, (0, 12)), row(api, (0, 0))],
+            supported_features: vec![SupportedFeatureKey {
+                name: feature.into(),
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        let unknown = ErrorCode::UnknownTopicOrPartition;
+        let answers = (1..=lookups).zip([unknown, unknown, ErrorCode::None]);
+        let answers = answers.map(|(id, code)| metadata(id, code));
+        let (address, server) =
+            serve([response(newest, 0, &versions)].into_iter().chain(answers).collect());
+        let mut cluster: Cluster = Cluster::open(&address, Context::new(OPTIONS)).expect("open");
+        match cluster.topic("t") {
+            Err(Failure::NoTopic(_)) if lookups == 1 => {}
+            found => assert_eq!(found.expect("the topic has appeared").name, "t"),
+        }
+        drop(cluster);
+        assert_eq!(server.join().expect("all were asked for").len(), 1 + lookups as usize);
     }
 }
 
