@@ -89,7 +89,7 @@ pub fn signed(number: u64) -> i64 {
 
 impl Activity {
     /// Notes the query, and returns the latest rates if the query includes them. The first
-    /// measurement takes a second. Runs on any executor.
+    /// measurement may take a second. Runs on any executor.
     pub async fn rates(&self, query: &ActivityQuery) -> Option<Arc<Measured>> {
         self.is_watched.store(true, Ordering::Relaxed);
         if !query.include_rates || !self.has_recorder.load(Ordering::Relaxed) {

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | samples | the totals of each shard | every period |
 //! | backlog | every log and group | less often the longer that takes, and while nobody watches |
-//! | rates | every topic and log | only while somebody asks, and less often the longer that takes |
+//! | rates | every topic and log | while watched, less often if slow; always in a small cluster |
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use corelog_core::metadata::record::BrokerId;
 use corelog_wire::api::ApiKey;
 use corelog_wire::messages::activity::{ActivitySample, LaggingGroup};
 use futures_util::future::join3;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::collector::Collector;
 use super::disk;
@@ -24,17 +24,20 @@ use super::rotation::Rotation;
 use crate::activity::{Activity, Backlog, Lifetime, Measured, PERIOD_MS, signed};
 use crate::histogram::Histogram;
 use crate::label::is_shortened;
-use crate::monitor::{Monitor, Snapshot};
+use crate::monitor::{Monitor, Question, Snapshot};
 use crate::report::Problem;
-use crate::traffic::Counts;
+use crate::traffic::{Counts, Traffic};
 
 const PERIOD: Duration = Duration::from_millis(PERIOD_MS.unsigned_abs());
 
 /// Between two looks at a broker that is starting.
 const STARTING: Duration = Duration::from_millis(500);
 
-/// The length of the first measurement of rates, for which a client may wait.
+/// The shortest measurement of rates. Without an earlier reading, the first query waits for it.
 const FIRST_WINDOW: Duration = Duration::from_secs(1);
+
+/// With no more partitions, the traffic is read in every period even while nobody asks.
+const FEW_PARTITIONS: u64 = 1_000;
 
 /// How long after the last query the broker counts as watched.
 const WATCHED: Duration = Duration::from_secs(60);
@@ -200,11 +203,24 @@ impl Recorder {
         }
     }
 
+    /// The traffic, if it is cheap to read.
+    async fn small_traffic(&self) -> Option<Traffic> {
+        let image = self.monitor.shards().ok()?.ask(0, Question::Image).await.ok()?;
+        if image.partition_count() > FEW_PARTITIONS {
+            return None;
+        }
+        self.collector.traffic().await.ok()
+    }
+
     async fn measure_rates(&self) {
         loop {
-            self.activity().demand().await;
-            let mut earlier = self.collector.traffic().await.ok();
-            let (mut wait, mut unwatched) = (FIRST_WINDOW, Duration::ZERO);
+            let pauses = [FIRST_WINDOW, PERIOD.saturating_sub(FIRST_WINDOW)];
+            let kept = read_until_demand(self.activity(), pauses, || self.small_traffic()).await;
+            let (mut earlier, mut wait) = match kept {
+                Some(kept) => (Some(kept), Duration::ZERO),
+                None => (self.collector.traffic().await.ok(), FIRST_WINDOW),
+            };
+            let mut unwatched = Duration::ZERO;
             while unwatched < WATCHED {
                 sleep(wait).await;
                 let is_watched = self.activity().take_demand();
@@ -216,6 +232,26 @@ impl Recorder {
                 (earlier, wait) = (now, pause(took.unwrap_or_default(), true, 0));
             }
             self.activity().set_rates(None);
+        }
+    }
+}
+
+/// Reads, and takes both pauses, until a query wants rates. Returns the latest reading that is
+/// older than the first pause.
+async fn read_until_demand<T, F: Future<Output = Option<T>>>(
+    activity: &Activity,
+    [ripening, rest]: [Duration; 2],
+    read: impl Fn() -> F,
+) -> Option<T> {
+    let mut ripe = None;
+    loop {
+        let fresh = read().await;
+        if timeout(ripening, activity.demand()).await.is_ok() {
+            return ripe;
+        }
+        ripe = fresh;
+        if timeout(rest, activity.demand()).await.is_ok() {
+            return ripe;
         }
     }
 }
@@ -248,7 +284,32 @@ fn backlog((lag, log_bytes, coordinators): (Lag, u64, Vec<BrokerId>)) -> Backlog
 
 #[cfg(test)]
 mod tests {
+    use std::cell::Cell;
+
+    use corelog_wire::messages::activity::ActivityQuery;
+
     use super::*;
+
+    #[test]
+    fn the_first_query_gets_a_reading_that_is_old_enough() {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
+        let runtime = runtime.expect("a runtime");
+        // The reading during which the query comes, and the last one of a small cluster.
+        for (asked, small, expected) in
+            [(1, 9, None), (2, 9, Some(1)), (4, 9, Some(3)), (4, 2, None)]
+        {
+            let (activity, count) = (&Activity::default(), &Cell::new(0));
+            activity.attach();
+            let read = || async move {
+                count.set(count.get() + 1);
+                let include_rates = count.get() == asked;
+                activity.rates(&ActivityQuery { include_rates, ..ActivityQuery::default() }).await;
+                Some(count.get()).filter(|count| *count <= small)
+            };
+            let kept = runtime.block_on(read_until_demand(activity, [Duration::ZERO; 2], read));
+            assert_eq!((kept, count.get()), (expected, asked));
+        }
+    }
 
     #[test]
     fn a_costly_survey_runs_less_often() {

@@ -7,7 +7,7 @@ messages! {
     struct ActivityQuery {
         /// Only samples that end after this time, in milliseconds since 1970.
         since_ms: i64,
-        /// Whether to report the current rates. The broker measures them only while it is asked.
+        /// Whether to report the current rates. A large broker measures them only while asked.
         include_rates: bool,
         /// Whether the response waits for the first measurement of the rates.
         awaits_rates: bool,

@@ -28,7 +28,7 @@ pub(crate) struct ActivityArguments {
     /// Leave out the samples
     #[arg(long, conflicts_with = "since")]
     no_history: bool,
-    /// Leave out cores and topics, whose first measurement takes a second
+    /// Leave out cores and topics, whose first measurement may take a second
     #[arg(long, conflicts_with = "topic")]
     no_rates: bool,
     /// List only this topic and its partitions

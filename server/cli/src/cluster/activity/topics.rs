@@ -21,7 +21,7 @@ pub(crate) struct TopicRates {
     pub(crate) is_complete: bool,
 }
 
-/// Asks all brokers. A broker that is not measuring yet begins to, which takes a second; without
+/// Asks all brokers. A broker that is not measuring yet begins to, which may take a second; without
 /// `waits` it reports no rates this time. A failure leaves the rates unknown.
 pub(crate) fn topic_rates(cluster: &mut Cluster, waits: bool) -> TopicRates {
     let query = ActivityQuery {
