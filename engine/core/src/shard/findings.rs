@@ -1,5 +1,7 @@
 //! Collects the findings of a shard's machines.
 
+use std::collections::BTreeSet;
+
 use crate::finding::{Finding, Findings, INTERNAL_TOPICS};
 use crate::io::context::Context;
 use crate::lifecycle::Lifecycle;
@@ -27,6 +29,7 @@ impl Shard {
         backups.for_each(|finding| findings.add(finding));
         let limit = self.lifecycle.as_ref().and_then(Lifecycle::replica_memory);
         limit.into_iter().for_each(|limit| check_replica_memory(limit, &mut findings, cx));
+        check_pins(&mut findings, cx);
         if self.partitions.storage().is_offline() {
             findings.add(Finding::fault(
                 "shard_offline",
@@ -37,6 +40,23 @@ impl Shard {
         self.scrubber.report(self.partitions.storage(), &mut findings, cx);
         findings
     }
+}
+
+/// The first shard of a directory reports the pins that the directory cannot meet.
+fn check_pins(findings: &mut Findings, cx: &Context<'_>) {
+    let (placement, directory) = (&cx.placement, cx.placement.directory_of(cx.shard));
+    if placement.shards_of(directory).next() != Some(cx.shard) {
+        return;
+    }
+    let cores = BTreeSet::from_iter(placement.shards_of(directory).map(|it| placement.core_of(it)));
+    let cores = Vec::from_iter(cores.iter().map(u16::to_string)).join(",");
+    findings.add_all(placement.unmet_pins(directory).into_iter().map(|partition| {
+        let problem = "the topic is not pinned in this partition's directory, because \
+                       pinned.cores has none of that directory's cores";
+        let remedy =
+            format!("add one of the cores {cores} to the topic's pinned.cores, or unset it");
+        Finding::note("pin_unmet", problem, remedy).of(partition)
+    }));
 }
 
 /// A note, since the replicas are served, and a fault would hold up a rolling upgrade.

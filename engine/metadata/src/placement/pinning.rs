@@ -2,7 +2,10 @@
 
 use crate::id::{DirectoryIndex, ShardId, TopicPartition};
 use crate::metadata::image::CoreSet;
-use crate::placement::Placement;
+use crate::placement::{Location, Placement};
+
+/// Partitions that one search for unmet pins looks at, which bounds its time.
+const SEARCHED: usize = 20_000;
 
 impl Placement {
     /// Whether an order may put a partition's log on this shard: it is in the partition's
@@ -48,6 +51,20 @@ impl Placement {
         free.max_by_key(|shard| weight(turn, *shard)).unwrap_or(default)
     }
 
+    /// One partition in this directory of each topic that is pinned to none of its cores.
+    #[must_use]
+    pub fn unmet_pins(&self, directory: DirectoryIndex) -> Vec<TopicPartition> {
+        let pins = self.image.pins().topics().take(SEARCHED);
+        let unmet = pins.filter(|(_, cores)| self.shards_on(directory, cores).next().is_none());
+        let mut budget = 0..SEARCHED;
+        let first_here = |(topic, _)| {
+            let topic = self.image.topic_by_id(topic)?;
+            let mut searched = topic.partitions_from(0).take_while(|_| budget.next().is_some());
+            searched.find(|one| self.location_in(topic, one.index) == Location::Hosted(directory))
+        };
+        unmet.filter_map(first_here).collect()
+    }
+
     /// The shards of a directory that run on one of these cores.
     pub fn shards_on(
         &self,
@@ -72,8 +89,8 @@ mod tests {
     use super::*;
     use crate::id::{PartitionIndex, TopicId};
     use crate::metadata::image::PINNED_CORES;
-    use crate::metadata::record::{BrokerId, ConfigRecord, ConfigResource, DirectoryId};
-    use crate::metadata::{Image, Record};
+    use crate::metadata::record::{Broker, BrokerId, ConfigRecord, ConfigResource, DirectoryId};
+    use crate::metadata::{Image, Record, first_state};
 
     const PARTITIONS: u32 = 600;
 
@@ -125,6 +142,30 @@ mod tests {
                 assert!(shards.iter().all(|one| count(one).abs_diff(even) < even / 5), "{cores}");
             }
             assert_eq!(placement.owner(TopicPartition::METADATA), ShardId(0), "{cores}");
+        }
+    }
+
+    #[test]
+    fn a_pin_is_unmet_only_in_a_directory_that_has_a_replica() {
+        // The pin, and each partition's directory; the reported partition of each directory.
+        let rows: [(&str, &[u8], [Option<u32>; 2]); 5] = [
+            ("9", &[0, 0, 1], [Some(0), Some(2)]),
+            ("2", &[0, 0, 1], [None, Some(2)]),
+            ("2", &[0, 0], [None, None]),
+            ("1-2,9", &[0, 1], [None, None]),
+            ("", &[0, 1], [None, None]),
+        ];
+        for (cores, directories, expected) in rows {
+            let placement = placement(4, 2, &[cores]);
+            let mut image = (**placement.image()).clone();
+            for (index, directory) in (0..).zip(directories) {
+                let broker = Broker { id: BrokerId(1), directory: DirectoryId([*directory; 16]) };
+                let state = first_state(broker, TopicId([1; 16]), PartitionIndex(index));
+                image.replay(&Record::Partition(state)).expect("the next partition");
+            }
+            let placement = placement.with(image.into());
+            let unmet = |at| placement.unmet_pins(DirectoryIndex(at)).pop().map(|it| it.index.0);
+            assert_eq!([0, 1].map(unmet), expected, "{cores} {directories:?}");
         }
     }
 

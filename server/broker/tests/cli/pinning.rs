@@ -186,6 +186,18 @@ fn a_new_topic_is_pinned_and_a_malformed_list_is_refused() {
     assert!(is_on(&broker, "hot", second));
 }
 
+#[test]
+fn the_status_names_a_pin_that_cannot_be_met() {
+    let (directory, [first, _]) = (Directory::new(), cores());
+    let broker = start(&directory, &[first], 2);
+    ask(&broker, "topic create hot --partitions 2 --config pinned.cores=1023");
+    let page = ask(&broker, "cluster status");
+    assert_eq!(page.matches("the topic is not pinned").count(), 1, "{page}");
+    assert!(page.contains("hot-0") && page.contains(&format!("the cores {first} to")), "{page}");
+    ask(&broker, &format!("config set topic hot pinned.cores={first},1023"));
+    assert!(!ask(&broker, "cluster status").contains("pinned"));
+}
+
 /// Changes the pins of the empty topics while a producer without acknowledgements writes to them.
 pub(crate) fn repin_without_acks(broker: &BrokerProcess) {
     let mut connection = RawConnection::open(broker.address());
