@@ -5,6 +5,7 @@
 pub mod affinity;
 mod assignment;
 pub mod connections;
+pub mod even;
 pub mod load;
 pub mod meter;
 mod owners;

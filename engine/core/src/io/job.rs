@@ -79,7 +79,7 @@ pub enum Job {
 /// What a job has come to.
 #[derive(Clone, Debug)]
 pub enum Finished {
-    /// To [`Job::Decide`].
+    /// To [`Job::Decide`], with the default owners after its change, if it has one.
     Decided(Arc<Result<Decided, Undecidable>>, Arc<DefaultOwners>),
     /// To [`Job::Find`].
     Found(Match),
@@ -115,9 +115,8 @@ impl Job {
             Job::Decide(undecided, placement) => {
                 let decided = undecided.decide();
                 let change = decided.as_ref().ok().and_then(|decided| decided.change.as_ref());
-                let image = change.map_or(placement.image(), |change| &change.delta.image);
-                let defaults = placement.defaults_for(image);
-                Finished::Decided(Arc::new(decided), defaults)
+                let defaults = change.map(|change| placement.defaults_for(&change.delta));
+                Finished::Decided(Arc::new(decided), defaults.unwrap_or_default())
             }
             Job::Find(find) => Finished::Found(find.run()),
             Job::Match(lookup) => Finished::Matched(lookup.run()),
@@ -136,7 +135,8 @@ impl Job {
             Job::Replay(replay) => Finished::Replayed(replay.run()),
             Job::Compare(old, new, placement) => {
                 let delta = Delta::from_snapshot(&old, &new);
-                Finished::Compared(delta.into(), placement.defaults_for(&new))
+                let defaults = placement.defaults_for(&delta);
+                Finished::Compared(delta.into(), defaults)
             }
         }
     }

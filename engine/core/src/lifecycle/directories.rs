@@ -9,14 +9,15 @@ use crate::id::{Instant, ShardId, TopicPartition};
 use crate::io::disk::Health;
 use crate::io::lifecycle::MembershipSetup;
 use crate::io::notice::lifecycle::LifecycleNotice;
-use crate::lifecycle::survey::{Held, Local, Survey, Surveyor};
+use crate::lifecycle::survey::{Local, Survey, Surveyor};
 use crate::lifecycle::{Action, Step};
 use crate::metadata::Image;
 use crate::metadata::record::DirectoryId;
 use crate::placement::Placement;
+use crate::placement::even::{Place, spread};
 
 /// Replicas in one request.
-const AT_ONCE: usize = if cfg!(test) { 2 } else { 1_000 };
+const AT_ONCE: usize = if cfg!(test) { 6 } else { 1_000 };
 
 /// Milliseconds between two passes, for each piece of a pass but the first. It bounds the share of
 /// time that passes take while the metadata keep changing.
@@ -193,8 +194,7 @@ impl Directories {
         }
     }
 
-    /// Sends the next findings. A new replica goes to the best directory for its topic, and among
-    /// those to the best for all topics.
+    /// Sends the next findings.
     fn assign(&mut self, image: &Image, placement: &Placement, step: &mut Step) {
         let Work::Assigning(survey) = &mut self.work else { return };
         if survey.misplaced.is_empty() {
@@ -205,27 +205,25 @@ impl Directories {
             }
             return;
         }
+        let ids = placement.directories();
         let avoided = [&self.failed, &self.cordoned, &self.full];
-        let (Survey { misplaced, counts, topics, .. }, ids) = (survey, placement.directories());
-        let mut choose = |partition: TopicPartition| {
-            let first =
-                image.partition(partition).and_then(|state| state.replicas.first().copied());
-            let is_leader = first == Some(placement.broker());
-            let of_topic = topics.get_mut(&partition.topic).expect("the pass has counted it");
-            let best = (0..ids.len()).min_by_key(|at| {
-                let is_avoided = avoided.map(|all| all.contains(&ids[*at]));
-                (is_avoided, rank(of_topic[*at], is_leader), rank(counts[*at], is_leader))
-            });
-            let at = best.expect("a broker has a directory");
-            of_topic[at].count(is_leader, 1);
-            counts[at].count(is_leader, 1);
-            ids[at]
-        };
-        let next = misplaced.drain(misplaced.len().saturating_sub(AT_ONCE)..);
-        let replicas = next.map(|(partition, id)| match id {
-            Some(id) => (partition, id),
-            None => (partition, *self.chosen.entry(partition).or_insert_with(|| choose(partition))),
-        });
+        let flaws = |at: &usize| avoided.map(|all| all.contains(&ids[*at]));
+        let least = (0..ids.len()).map(|at| flaws(&at)).min();
+        let best = Vec::from_iter((0..ids.len()).filter(|at| Some(flaws(at)) == least));
+        let next = survey.misplaced.split_off(start_of_request(&survey.misplaced));
+        for findings in next.chunk_by(|(one, _), (other, _)| one.topic == other.topic) {
+            let new =
+                findings.iter().filter(|(at, id)| id.is_none() && !self.chosen.contains_key(at));
+            let mut new = Vec::from_iter(new.map(|(at, _)| {
+                let first = image.partition(*at).and_then(|state| state.replicas.first().copied());
+                (*at, first == Some(placement.broker()))
+            }));
+            new.sort_by_key(|(_, is_leader)| !is_leader);
+            let chosen = choose(survey, &best, &new);
+            self.chosen.extend(new.iter().zip(chosen).map(|((one, _), at)| (*one, ids[at])));
+        }
+        let replicas =
+            next.into_iter().map(|(at, id)| (at, id.unwrap_or_else(|| self.chosen[&at])));
         step.actions.push(Action::Assign(replicas.collect()));
         self.is_calling = true;
     }
@@ -258,8 +256,26 @@ impl Directories {
     }
 }
 
-/// The lowest is the best for a new replica. A follower prefers a directory with many leaders, so
-/// one with the fewest leaders always has the fewest replicas too, and both stay within one.
-fn rank(held: Held, is_leader: bool) -> (u64, u64) {
-    if is_leader { (held.leaders, held.replicas) } else { (held.replicas, u64::MAX - held.leaders) }
+/// Where the last findings begin that fit a request. The directories stay even only if a topic's
+/// replicas are spread together, so it parts no topic that would fit one.
+fn start_of_request(findings: &[(TopicPartition, Option<DirectoryId>)]) -> usize {
+    let earliest = findings.len().saturating_sub(AT_ONCE);
+    let begins_topic = |at: &usize| *at == 0 || findings[at - 1].0.topic != findings[*at].0.topic;
+    (earliest..findings.len()).find(begins_topic).unwrap_or(earliest)
+}
+
+/// Spreads new replicas of one topic over the directories with these indexes, and counts them
+/// there. Each comes with whether it is the preferred leader.
+fn choose(survey: &mut Survey, among: &[usize], new: &[(TopicPartition, bool)]) -> Vec<usize> {
+    let Some((first, _)) = new.first() else { return Vec::new() };
+    let of_topic = survey.topics.get_mut(&first.topic).expect("the pass has counted it");
+    let place = |at: &usize| Place { topic: of_topic[*at], total: survey.counts[*at] };
+    let places = Vec::from_iter(among.iter().map(place));
+    let chosen = spread(&places, new.iter().map(|(_, is_leader)| (*is_leader, 0)));
+    let chosen = Vec::from_iter(chosen.into_iter().map(|at| among[at]));
+    for ((_, is_leader), at) in new.iter().zip(&chosen) {
+        *of_topic[*at].of(*is_leader) += 1;
+        *survey.counts[*at].of(*is_leader) += 1;
+    }
+    chosen
 }

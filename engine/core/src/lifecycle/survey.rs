@@ -9,28 +9,13 @@ use crate::metadata::Image;
 use crate::metadata::image::{Configs, PartitionState, Topic};
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::metadata::replica_defaults;
+use crate::placement::even::Tally;
 use crate::placement::{Location, Placement, offline_id};
 
 /// Partitions and topics that one step looks at.
 const PIECE: usize = if cfg!(test) { 3 } else { 1_024 };
 
 const MIN_ISR: &str = "min.insync.replicas";
-
-/// Replicas in one directory.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Held {
-    pub(super) replicas: u64,
-    /// Those that are their partition's preferred leader.
-    pub(super) leaders: u64,
-}
-
-impl Held {
-    pub(super) fn count(&mut self, is_leader: bool, sign: i64) {
-        let add = |sum: u64, sign| sum.checked_add_signed(sign).expect("it was counted");
-        self.replicas = add(self.replicas, sign);
-        self.leaders = add(self.leaders, if is_leader { sign } else { 0 });
-    }
-}
 
 /// The facts besides the metadata that decide where a replica belongs.
 #[derive(Clone, Copy, Debug)]
@@ -63,7 +48,7 @@ pub(super) struct Surveyor {
     /// The default `min.insync.replicas` by which `needed` was counted.
     min_isr: Option<u32>,
     /// The replicas in each directory.
-    counts: Vec<Held>,
+    counts: Vec<Tally>,
     /// The replicas whose partitions have too few in-sync replicas on other brokers.
     needed: u64,
 }
@@ -73,9 +58,9 @@ pub(super) struct Surveyor {
 pub(super) struct Survey {
     pub(super) pieces: u64,
     /// The replicas in each directory, with those for which it is chosen.
-    pub(super) counts: Vec<Held>,
+    pub(super) counts: Vec<Tally>,
     /// The same for each topic with a misplaced replica, and for the one that was visited last.
-    pub(super) topics: BTreeMap<TopicId, Vec<Held>>,
+    pub(super) topics: BTreeMap<TopicId, Vec<Tally>>,
     visited: Option<TopicId>,
     /// Replicas whose directory the controller must be told; `None` if it is yet to be chosen.
     pub(super) misplaced: Vec<(TopicPartition, Option<DirectoryId>)>,
@@ -92,7 +77,7 @@ impl Surveyor {
     pub(super) fn begin(&mut self, image: &Image, directories: usize, min_isr: Option<u32>) {
         let min_isr = min_isr_of(&image.broker_configs(None)).or(min_isr);
         if !self.walk.is_complete() || (self.min_isr, self.counts.len()) != (min_isr, directories) {
-            let counts = vec![Held::default(); directories];
+            let counts = vec![Tally::default(); directories];
             *self = Surveyor { min_isr, counts, ..Surveyor::default() };
         }
         self.walk.begin(image);
@@ -106,7 +91,7 @@ impl Surveyor {
     /// Looks at the next partitions. Returns whether the pass is complete.
     pub(super) fn next_piece(&mut self, survey: &mut Survey, local: Local<'_>) -> bool {
         survey.pieces += 1;
-        survey.counts.resize(self.counts.len(), Held::default());
+        survey.counts.resize(self.counts.len(), Tally::default());
         let broker = local.placement.broker();
         for _ in 0..PIECE {
             let (topic, index, sign) = match self.walk.step() {
@@ -115,8 +100,7 @@ impl Surveyor {
                 Some(Visit::Between) => continue,
                 None => {
                     for (sum, recorded) in survey.counts.iter_mut().zip(&self.counts) {
-                        sum.replicas += recorded.replicas;
-                        sum.leaders += recorded.leaders;
+                        *sum = [*sum, *recorded].into_iter().sum();
                     }
                     survey.is_dispensable = self.needed == 0;
                     return true;
@@ -135,7 +119,8 @@ impl Surveyor {
             let location = local.placement.location_in(topic, index);
             let is_leader = state.replicas[0] == broker;
             if let Location::Hosted(directory) = location {
-                self.counts[usize::from(directory.0)].count(is_leader, sign);
+                let count = self.counts[usize::from(directory.0)].of(is_leader);
+                *count = count.checked_add_signed(sign).expect("it was counted");
             }
             let partition = TopicPartition { topic: topic.id, index };
             if sign > 0 {
@@ -163,13 +148,13 @@ impl Survey {
         }
         let ids = local.placement.directories();
         let counts =
-            self.topics.entry(at.topic).or_insert_with(|| vec![Held::default(); ids.len()]);
+            self.topics.entry(at.topic).or_insert_with(|| vec![Tally::default(); ids.len()]);
         if let Location::Hosted(directory) = location {
-            counts[usize::from(directory.0)].count(is_leader, 1);
+            *counts[usize::from(directory.0)].of(is_leader) += 1;
         } else if let Some(chosen) = local.chosen.get(&at) {
             let chosen = ids.iter().position(|id| id == chosen).expect("it is in use");
-            counts[chosen].count(is_leader, 1);
-            self.counts[chosen].count(is_leader, 1);
+            *counts[chosen].of(is_leader) += 1;
+            *self.counts[chosen].of(is_leader) += 1;
         }
     }
 

@@ -262,7 +262,7 @@ impl Broker {
     /// Has the shards apply records that are not in the metadata log.
     pub(crate) fn publish(&mut self, records: &[Record]) {
         let delta = Arc::new(Delta::from_records(&self.image, records).expect("valid records"));
-        let defaults = self.shards[0].placement().defaults_for(&delta.image);
+        let defaults = self.shards[0].placement().defaults_for(&delta);
         let message = || Message::Publish(delta.clone(), defaults.clone());
         let publish = |at| (at, Event::Message(ShardId(0), message()));
         self.settle((0..self.shards.len()).map(publish).collect());

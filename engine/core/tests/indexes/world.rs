@@ -280,7 +280,7 @@ impl World {
     }
 
     fn publish(&mut self, changes: Vec<Change>) {
-        let delta = Delta { version: 1, image: Arc::default(), changes };
+        let delta = Delta { version: 1, since: 0, image: Arc::default(), changes };
         self.step(Event::Message(ShardId(0), Message::Publish(Arc::new(delta), Arc::default())));
     }
 

@@ -13,6 +13,8 @@ use crate::metadata::record::{ConfigResource, Record};
 pub struct Delta {
     /// The new image's version. Rises with every delta.
     pub version: u64,
+    /// The version of the image that it changes.
+    pub since: u64,
     /// The new image.
     pub image: Arc<Image>,
     /// What becomes of which partitions.
@@ -93,7 +95,8 @@ impl Delta {
         mut ids: BTreeSet<TopicId>,
         has_new_defaults: bool,
     ) -> Delta {
-        let mut delta = Delta { version: new.version(), image: new.clone(), changes: Vec::new() };
+        let (version, since) = (new.version(), old.version());
+        let mut delta = Delta { version, since, image: new.clone(), changes: Vec::new() };
         if has_new_defaults {
             ids.extend(new.topics().map(|topic| topic.id));
         }

@@ -115,13 +115,13 @@ fn a_replica_is_assigned_only_where_that_is_safe() {
 #[test]
 fn new_replicas_even_out_the_directories_and_keep_their_choice() {
     let mut run = Run::new(first_start(), &[]);
-    let recorded = [DIRECTORY; 3].into_iter().chain([UNASSIGNED; 5]);
+    let recorded = [DIRECTORY; 3].into_iter().chain([UNASSIGNED; 9]);
     recorded.for_each(|id| run.controller.add_partition(id, &[1, 2], &[1, 2]));
     let failed = run.assignments(&Err("refused".to_owned()));
     assert!(!failed.is_empty() && !run.machine.is_placed());
     let first = run.assignments(&Ok(()));
-    assert!(first.len() == 5 && failed.iter().all(|one| first.contains(one)));
-    assert!(first.iter().filter(|(_, id)| *id == SECOND).count() >= 4);
+    assert!(first.len() == 9 && failed.iter().all(|one| first.contains(one)));
+    assert!(first.iter().filter(|(_, id)| *id == SECOND).count() >= 6);
     // Another change arrives before those, and makes the other directory the better choice.
     (0..9).for_each(|_| run.controller.add_partition(SECOND, &[1, 2], &[1, 2]));
     assert_eq!(run.assignments(&Ok(())), first);

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 
 use super::controller::{Controller, INCARNATION, ME, first_start};
 use crate::id::{Instant, PartitionIndex, TopicId};
@@ -95,10 +94,7 @@ fn cluster() -> impl Strategy<Value = (u32, u32)> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig {
-        rng_seed: RngSeed::Fixed(1),
-        ..ProptestConfig::with_cases(64)
-    })]
+    #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
     fn the_leaders_and_the_replicas_of_a_topic_differ_by_one_however_it_has_grown(
@@ -120,14 +116,42 @@ proptest! {
     fn many_small_topics_are_even_together(
         (directories, cluster, largest) in (1..7u8, cluster(), 1..6u32),
         sizes in prop::collection::vec(0..60u32, 100),
+        at_once in 1..8usize,
     ) {
-        let mut run = Run::new(directories);
-        for (number, size) in (10..).zip(sizes) {
-            run.grow(number, 1 + size % largest, cluster);
-            run.assign(true);
-        }
-        // With larger topics this is usual, but no bound: rare other seeds reach 9 for leaders.
-        let (spreads, limit) = (run.spreads(|_| true), if largest == 1 { 1 } else { 3 });
-        prop_assert!(spreads.iter().all(|spread| *spread <= limit), "{:?}", spreads);
+        let sizes = sizes.into_iter().map(|size| 1 + size % largest);
+        let spreads = spreads_after(directories, cluster, sizes, at_once);
+        prop_assert!(spreads.iter().all(|spread| *spread <= 1), "{:?}", spreads);
+    }
+}
+
+/// The spreads of new topics with these numbers of partitions, of which a pass finds `at_once`.
+fn spreads_after(
+    directories: u8,
+    cluster: (u32, u32),
+    sizes: impl Iterator<Item = u32>,
+    at_once: usize,
+) -> [usize; 2] {
+    let mut run = Run::new(directories);
+    for topics in Vec::from_iter((10..).zip(sizes)).chunks(at_once) {
+        topics.iter().for_each(|(number, size)| run.grow(*number, *size, cluster));
+        run.assign(true);
+    }
+    run.spreads(|_| true)
+}
+
+/// If each replica is placed by itself, these make one directory's leaders drift from another's.
+#[test]
+fn no_series_of_small_topics_makes_leaders_drift() {
+    let mixed = [
+        "14432111221112211132114522234444212513231154521541",
+        "11434235525251135544343433315414453532445215511423",
+    ];
+    // Directories, brokers and replication factor, and a digit for each topic's partitions.
+    let rows =
+        [(2, (5, 3), mixed.concat()), (2, (3, 3), "545".repeat(20)), (3, (3, 3), "354".repeat(20))];
+    for (directories, cluster, sizes) in rows {
+        let digits = sizes.bytes().map(|digit| u32::from(digit - b'0'));
+        let spreads = spreads_after(directories, cluster, digits, 1);
+        assert!(spreads.iter().all(|spread| *spread <= 1), "{spreads:?} for {sizes}");
     }
 }

@@ -10,7 +10,7 @@ use crate::metadata::image::PINNED_CORES;
 use crate::metadata::name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use crate::metadata::placer::Placer;
 use crate::metadata::record::{BrokerId, ConfigRecord, ConfigResource, PartitionRecord};
-use crate::metadata::{Record, Topic};
+use crate::metadata::{Delta, Record, Topic};
 use crate::placement::Placement;
 use crate::quorum::admin::placement::ClusterPlacer;
 
@@ -34,7 +34,8 @@ impl Site {
     fn publish(&mut self, records: Vec<Record>) {
         self.cluster.replay(records);
         let image = Arc::new(self.cluster.image.clone());
-        let next = self.placement.following(image.clone(), self.placement.defaults_for(&image));
+        let delta = Delta::from_snapshot(self.placement.image(), &image);
+        let next = self.placement.following(image.clone(), self.placement.defaults_for(&delta));
         let old = self.placement.image().topics_by_id().flat_map(|topic| topic.partitions_from(0));
         for partition in old.filter(|one| image.has(*one)) {
             if let Some(at) = self.placement.directory(partition) {
@@ -139,9 +140,7 @@ proptest! {
             for at in (0..directories.into()).map(DirectoryIndex) {
                 let [leaders, replicas] = counts(&placement, placement.shards_of(at), |_| true);
                 prop_assert!(spread(&leaders) <= 1, "{:?}", leaders);
-                // A topic's own evenness comes first, so its followers have less choice.
-                let allowed = if most == 1 { 1 } else { 4 + replicas[0] / 8 };
-                prop_assert!(spread(&replicas) <= allowed, "{:?}", replicas);
+                prop_assert!(spread(&replicas) <= 1, "{:?}", replicas);
             }
         }
     }
