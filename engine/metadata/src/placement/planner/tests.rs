@@ -301,8 +301,10 @@ proptest! {
         let mut broker = Broker::zipf(shards.len(), seed);
         broker.workers[0].load += giant;
         broker.noise = 0;
+        // A report is late only beside another shard's: if all are equally late, none is.
+        let has_punctual = shards.iter().any(|(.., state)| *state != 1);
         for (shard, (directory, listener, state)) in broker.shards.iter_mut().zip(shards) {
-            let (is_reserved, is_silent) = (state == 0, state == 1);
+            let (is_reserved, is_silent) = (state == 0, state == 1 && has_punctual);
             *shard = ModelShard { directory, listener, is_reserved, is_silent };
         }
         let before = broker.loads().into_iter().max();
