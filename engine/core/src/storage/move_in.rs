@@ -172,11 +172,11 @@ impl Arrivals {
                 view.change_copy(partition, FileAction::Barrier, cx);
             }
         }
-        if let Some(arrival) = self.copies.get_mut(&partition) {
-            arrival.awaits = awaits;
-            if let Some(ArrivalAction::Written(bytes)) = action {
-                arrival.bytes_to_come = arrival.bytes_to_come.saturating_sub(bytes);
-            }
+        let arrival = self.copies.get_mut(&partition).filter(|arrival| arrival.from == from);
+        let arrival = arrival.expect("a step goes to the shard on which its move began");
+        arrival.awaits = awaits;
+        if let Some(ArrivalAction::Written(bytes)) = action {
+            arrival.bytes_to_come = arrival.bytes_to_come.saturating_sub(bytes);
         }
         action
     }

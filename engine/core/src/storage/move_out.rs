@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use crate::id::{CallId, DirectoryIndex, Instant, TopicPartition};
+use crate::id::{CallId, DirectoryIndex, Instant, ShardId, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::{Notice, ReadFile, ReadIndex};
 use crate::io::event::{Health, Outcome};
@@ -74,6 +74,8 @@ struct Departure {
     slot: LogSlot,
     partition: TopicPartition,
     to: DirectoryIndex,
+    /// The shard that has the copy. The placement forgets it when the topic is deleted.
+    next_owner: ShardId,
     copies: Copies,
     check: MoveCheck,
     stage: Stage,
@@ -94,8 +96,7 @@ enum Stage {
 impl Departure {
     fn ask(&mut self, step: MoveStep, cx: &mut Context<'_>) {
         self.is_waiting = true;
-        let next_owner = cx.placement.default_owner_in(self.to, self.partition);
-        cx.send(next_owner, Message::Move(self.partition, step));
+        cx.send(self.next_owner, Message::Move(self.partition, step));
     }
 }
 
@@ -220,7 +221,8 @@ impl Departures {
         let Some(Stored { log, .. }) = view.logs.get(&slot) else { return };
         let partition = log.partition();
         let (copies, check, stage) = (Copies::default(), MoveCheck::default(), Stage::Copying);
-        let first = Departure { slot, partition, to, copies, check, stage, is_waiting: false };
+        let (next_owner, is_waiting) = (cx.placement.default_owner_in(to, partition), false);
+        let first = Departure { slot, partition, to, next_owner, copies, check, stage, is_waiting };
         self.current.insert(first).ask(MoveStep::Begin(log.size()), cx);
     }
 

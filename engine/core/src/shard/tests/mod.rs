@@ -16,6 +16,7 @@ mod leaks;
 mod lifecycle;
 mod many_shards;
 mod memory;
+mod moves;
 mod new_partitions;
 mod persister;
 mod preconditions;
