@@ -1,6 +1,6 @@
 //! Hands a shard's logs to other shards when pins or orders say so (docs/design/placement.md):
 //!
-//! misplaced → gates closed → frozen → flushed and drained → sent
+//! misplaced → flushed ahead → gates closed → frozen → flushed and drained → sent
 //!
 //! Shards apply the metadata at different times, and may skip versions. So they agree on nothing: a
 //! log is on exactly one shard or in one message, and that shard decides alone where it goes next.
@@ -19,6 +19,7 @@ use crate::placement::Placement;
 use crate::shard::gatekeeper::{Closing, Gatekeeper};
 use crate::shard::users::Users;
 use crate::storage::LogSlot;
+use crate::storage::flush_ahead::Round;
 
 /// Logs whose owners one turn looks up.
 const LOOKS: usize = if cfg!(test) { 4 } else { 1_024 };
@@ -29,10 +30,14 @@ const UNDERWAY: usize = if cfg!(test) { 2 } else { 64 };
 /// A turn sends or receives no further log after so many segments and producers.
 pub(super) const COPIED: usize = 10_000;
 
-/// Milliseconds for which a handover waits for work in flight, before its flush and after it.
+/// Milliseconds for which a long tail is flushed while its log is served.
+const AHEAD_MS: u64 = 5_000;
+
+/// Milliseconds for which a handover waits for work in flight, before its flush and after it. For
+/// an order, which only evens out the load, they cover all the time that its gates are closed.
 const DRAIN_MS: u64 = 1_000;
 
-/// Milliseconds for which it waits for the flush.
+/// Milliseconds for which a pin waits for the flush.
 const FLUSH_MS: u64 = 10_000;
 
 /// Milliseconds until a log that was busy for a moment is tried again.
@@ -58,6 +63,8 @@ enum Stage {
 /// What a handover waits for.
 #[derive(Clone, Copy, Debug)]
 enum Phase {
+    /// The flush of a long tail. The gates are open.
+    FlushingAhead(Round),
     /// The calls that have passed its gates before they were closed so far.
     Closing(Closure, Closing),
     /// The flush. The log is frozen from here on.
@@ -229,7 +236,9 @@ impl Handovers {
         cx: &mut Context<'_>,
     ) {
         let Some((phase, _)) = self.underway.remove(&partition) else { return };
-        self.gatekeeper.open(partition, cx.shard);
+        if !matches!(phase, Phase::FlushingAhead(_)) {
+            self.gatekeeper.open(partition, cx.shard);
+        }
         if let (Phase::Flushing | Phase::Draining, Some(slot)) = (phase, partitions.slot(partition))
         {
             partitions.unfreeze(slot, cx);
@@ -296,7 +305,7 @@ impl Handovers {
         let now = cx.now.instant;
         let overdue = self.underway.iter().filter(|(_, (_, until))| *until <= now);
         for partition in Vec::from_iter(overdue.map(|(partition, _)| *partition)) {
-            self.postpone(partition, now.plus_ms(BUSY_MS), partitions, cx);
+            self.time_out(partition, BUSY_MS, partitions, cx);
         }
         self.due = self.underway.values().map(|(_, until)| *until).chain(self.due).min();
     }
@@ -314,9 +323,13 @@ impl Handovers {
                 self.enqueue(partition, now.plus_ms(DELAY_MS));
                 self.report(partition, delay, cx);
             } else if partitions.may_freeze(slot) && !users.is_loading(slot) {
-                let phase = self.close(partition, Closure::Transactions);
+                let storage = partitions.storage_mut();
+                let (phase, ms) = match storage.has_short_tail(slot) {
+                    true => (self.close(partition, Closure::Transactions), DRAIN_MS),
+                    false => (Phase::FlushingAhead(storage.begin_round(slot, cx)), AHEAD_MS),
+                };
                 self.misplaced.insert(partition, Stage::Underway);
-                self.underway.insert(partition, (phase, now.plus_ms(DRAIN_MS)));
+                self.underway.insert(partition, (phase, now.plus_ms(ms)));
             } else {
                 self.enqueue(partition, now.plus_ms(BUSY_MS));
             }
@@ -344,9 +357,9 @@ impl Handovers {
             if partitions.storage().log_delay(slot).is_some() || users.lanes.is_replacing(partition)
             {
                 self.postpone(partition, now, partitions, cx);
-            } else if !self.advance((partition, slot), users, partitions, cx) {
+            } else if !self.advance((partition, slot), origin, users, partitions, cx) {
                 if self.underway[&partition].1 <= now {
-                    self.postpone(partition, now.plus_ms(DELAY_MS), partitions, cx);
+                    self.time_out(partition, DELAY_MS, partitions, cx);
                     self.report(partition, Delay::Busy, cx);
                 }
             } else if copied >= COPIED {
@@ -364,6 +377,7 @@ impl Handovers {
     fn advance(
         &mut self,
         (partition, slot): (TopicPartition, LogSlot),
+        Origin { is_ordered, .. }: Origin,
         users: &mut Users<'_>,
         partitions: &mut Partitions,
         cx: &mut Context<'_>,
@@ -371,17 +385,27 @@ impl Handovers {
         let now = cx.now.instant;
         loop {
             let (phase, until) = self.underway[&partition];
+            let limit = |ms| if is_ordered { until } else { now.plus_ms(ms) };
             let next = match phase {
+                Phase::FlushingAhead(mut round) => {
+                    let is_short = partitions.storage_mut().flush_ahead(slot, &mut round, cx);
+                    self.underway.insert(partition, (Phase::FlushingAhead(round), until));
+                    // A pin must be met even if the producers are faster than the disk.
+                    let is_due = is_short || (!is_ordered && until <= now);
+                    (is_due && partitions.may_freeze(slot) && !users.is_loading(slot)).then(|| {
+                        (self.close(partition, Closure::Transactions), now.plus_ms(DRAIN_MS))
+                    })
+                }
                 Phase::Closing(_, closing) if !self.gatekeeper.is_confirmed(closing) => None,
                 Phase::Closing(Closure::Transactions, _) => (!users.verifier.has_write(partition))
                     .then(|| (self.close(partition, Closure::All), until)),
                 Phase::Closing(Closure::All, _) => {
                     let is_busy = partitions.has_unappended(slot) || users.is_coordinating(slot);
                     (!is_busy && partitions.freeze(slot, cx))
-                        .then(|| (Phase::Flushing, now.plus_ms(FLUSH_MS)))
+                        .then(|| (Phase::Flushing, limit(FLUSH_MS)))
                 }
                 Phase::Flushing => (partitions.storage().is_flushed(slot))
-                    .then(|| (Phase::Draining, now.plus_ms(DRAIN_MS))),
+                    .then(|| (Phase::Draining, limit(DRAIN_MS))),
                 Phase::Draining => {
                     return partitions.is_drained(slot)
                         && !users.is_coordinating(slot)
@@ -403,6 +427,18 @@ impl Handovers {
     ) {
         self.give_up(partition, partitions, cx);
         self.enqueue(partition, until);
+    }
+
+    /// Gives up an overdue handover. A pin's is tried again after `ms`, and an order lapses.
+    fn time_out(
+        &mut self,
+        partition: TopicPartition,
+        ms: u64,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        self.orders.entry(partition).and_modify(|(_, lapse)| *lapse = cx.now.instant);
+        self.postpone(partition, cx.now.instant.plus_ms(ms), partitions, cx);
     }
 
     /// Reports a pin that is not met. An order just lapses.

@@ -228,6 +228,11 @@ impl Memory {
         self.slabs_above_tail() > 0
     }
 
+    /// So many bytes in no segment are little for this shard.
+    pub(super) fn small_part(&self) -> u64 {
+        self.most_dirty / 16
+    }
+
     /// Whether so much is in no segment that producers will soon be slowed down.
     pub(super) fn is_half_full(&self) -> bool {
         // Beyond their guarantee, followers compete with waiting batches too.

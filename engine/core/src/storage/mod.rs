@@ -36,6 +36,7 @@ mod describe;
 mod direct;
 mod disk;
 mod erasure;
+pub(crate) mod flush_ahead;
 mod flusher;
 mod handover;
 mod holdings;

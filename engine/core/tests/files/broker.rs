@@ -76,6 +76,8 @@ pub(crate) struct Broker {
     pub(crate) replaced_manifests: u32,
     /// If appends to manifests wait for the test: those that do, with their shards.
     pub(crate) held_appends: Option<Vec<(usize, FileEffect)>>,
+    /// If the ends of segment writes wait for the test: those that do, with their shards.
+    pub(crate) held_writes: Option<VecDeque<(usize, Event)>>,
     pub(crate) segment_bytes_written: u64,
     dead: bool,
 }
@@ -165,6 +167,7 @@ impl Broker {
                         bad_block: None,
                         replaced_manifests: 0,
                         held_appends: None,
+                        held_writes: None,
                         segment_bytes_written: 0,
                         dead: false,
                     };
@@ -488,8 +491,10 @@ impl Broker {
                 }
             });
             self.segment_bytes_written += place - write.at;
-            if written {
-                events.push((at, Event::Done(write.id, Outcome::Done)));
+            let done = written.then_some((at, Event::Done(write.id, Outcome::Done)));
+            match &mut self.held_writes {
+                Some(held) => held.extend(done),
+                None => events.extend(done),
             }
         }
         for FileEffect { id, action } in self.hold_appends(at, files) {

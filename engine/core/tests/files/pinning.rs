@@ -48,7 +48,7 @@ pub(super) fn pinned(cores: &str) -> Record {
 }
 
 /// Orders a log to a shard. Every shard gets the order, and only its owner may act.
-fn order(broker: &mut Broker, index: u32, to: u16) {
+pub(super) fn order(broker: &mut Broker, index: u32, to: u16) {
     let order = HandoverMessage::Order { partition: partition(index), to: ShardId(to) };
     let event = || Event::Message(ShardId(0), Message::Handover(order.clone()));
     broker.settle((0..broker.shards.len()).map(|at| (at, event())).collect());

@@ -9,15 +9,17 @@ use corelog_core::group::request::{
 use corelog_core::id::{Instant, Offset, ProducerEpoch, ProducerId, ShardId, Ticket};
 use corelog_core::io::event::Event;
 use corelog_core::io::request::{
-    Acks, Append, Delete, DeletedRange, Deletion, Fetch, FetchPart, GroupCall, Reply, Request,
+    Acks, Append, Delete, DeletedRange, Deletion, Fetch, FetchPart, GroupCall, Lookup, Reply,
+    Request, Target,
 };
 use corelog_core::limits::CREDITS;
 use corelog_core::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Sequence};
+use corelog_core::shard::Shard;
 use corelog_core::shard::holdings::Holdings;
 
 use super::broker::{Broker, numbered, partition};
 use super::directory::Directory;
-use super::pinning::{filled, index_on, pin, pinned, serving, write_manifest};
+use super::pinning::{filled, index_on, order, pin, pinned, serving, write_manifest};
 
 /// A deadline that no test reaches.
 const NEVER: Instant = Instant(1 << 50);
@@ -53,6 +55,7 @@ fn late_offsets(broker: &mut Broker) -> Vec<i64> {
             Reply::Fetch(parts) => parts[0].as_ref().ok().map(|read| read.high_watermark.0),
             Reply::Delete(parts) => parts[0].and_then(Result::ok).map(|start| start.0),
             Reply::Describe(parts) => parts[0].as_ref().ok().map(|log| log.core.into()),
+            Reply::Lookup(parts) => parts[0].as_ref().ok().and_then(|it| Some(it.record?.0.0)),
             Reply::Producers(result) => result.as_ref().ok().map(|all| all.len() as i64),
             _ => None,
         }
@@ -165,6 +168,112 @@ fn a_handover_that_does_not_end_lets_its_requests_go_on_and_is_tried_again() {
         broker.pass(6_000);
         assert_eq!((serving(&broker, index), broker.read(index)), (vec![1], Ok(4)));
     }
+}
+
+/// Batches that make a long tail.
+const TAIL: i64 = 100;
+
+/// A broker whose segment writes do not end, and a partition of shard 0 with a long tail.
+fn with_long_tail() -> (Broker, u32) {
+    let directory = Directory { journal_bytes: Some(2 << 20), ..Directory::default() };
+    let (mut broker, index) = (filled(directory, 0), index_on(0));
+    broker.pass(20_000);
+    broker.held_writes = Some([].into());
+    assert!((0..TAIL).all(|number| broker.append(index, number)));
+    (broker, index)
+}
+
+fn begin_handover(broker: &mut Broker, index: u32, is_ordered: bool) {
+    match is_ordered {
+        true => order(broker, index, 1),
+        false => broker.publish(&[pinned("1")]),
+    }
+}
+
+fn is_paused(broker: &mut Broker, index: u32) -> bool {
+    broker.ask(Request::Producers(partition(index))).is_none()
+}
+
+#[test]
+fn a_long_tail_is_flushed_while_its_log_is_served() {
+    // Whether it is an order, and how long the disk stalls; whether requests wait then, and the
+    // shard that has the log in the end.
+    for row @ (is_ordered, ms, waits, to) in [
+        (true, 4_000, false, 1),
+        (false, 4_000, false, 1),
+        (true, 6_000, false, 0),
+        (false, 6_000, true, 1),
+    ] {
+        let (mut broker, index) = with_long_tail();
+        begin_handover(&mut broker, index, is_ordered);
+        for number in 0..40 {
+            assert!(broker.append(index, TAIL + number), "{row:?}");
+            broker.pass(100);
+        }
+        broker.pass(ms - 4_000);
+        assert_eq!(is_paused(&mut broker, index), waits, "{row:?}");
+        let held = broker.held_writes.take().expect("they are held");
+        broker.settle(held);
+        assert_eq!((serving(&broker, index), broker.read(index)), (vec![to], Ok(TAIL + 40)));
+        assert!(!broker.shards.iter().any(Shard::is_moving), "{row:?}");
+        assert_at_rest(&mut broker);
+    }
+}
+
+#[test]
+fn a_log_that_always_has_a_tail_pauses_once_the_disk_flushes_that_quickly() {
+    for (ms_per_write, pauses) in [(1, true), (50, false)] {
+        let (mut broker, index) = with_long_tail();
+        order(&mut broker, index, 1);
+        let (mut next, tail) = (TAIL, broker.shards[0].holdings().unflushed);
+        let has_paused = (0..10).any(|_| {
+            while broker.shards[0].holdings().unflushed < tail {
+                assert!(broker.append(index, next));
+                next += 1;
+            }
+            broker.leap(ms_per_write);
+            let write = broker.held_writes.as_mut().and_then(|held| held.pop_front());
+            broker.settle(write.into_iter().collect());
+            is_paused(&mut broker, index)
+        });
+        assert_eq!(has_paused, pauses, "{ms_per_write} ms");
+    }
+}
+
+#[test]
+fn an_order_is_dropped_after_a_second_of_pause_and_a_pin_is_not() {
+    for is_ordered in [true, false] {
+        let (mut broker, index) = (filled(Directory::default(), 3), index_on(0));
+        broker.held_appends = Some(Vec::new());
+        begin_handover(&mut broker, index, is_ordered);
+        broker.pass(900);
+        assert!(broker.ask(produce(index, 3, Acks::All)).is_none());
+        broker.pass(100);
+        assert_eq!(late_offsets(&mut broker).len(), usize::from(is_ordered));
+        assert_eq!(broker.shards.iter().any(Shard::is_moving), !is_ordered);
+        end_flushes(&mut broker);
+        assert_at_rest(&mut broker);
+        let to = u16::from(!is_ordered);
+        assert_eq!((serving(&broker, index), broker.read(index)), (vec![to], Ok(4)));
+    }
+}
+
+#[test]
+fn a_log_between_two_shards_is_looked_up_and_described_when_it_arrives() {
+    let (mut broker, index) = (filled(Directory::default(), 3), index_on(0));
+    broker.held_appends = Some(Vec::new());
+    order(&mut broker, index, 1);
+    broker.stalled = Some((ShardId(1), Vec::new()));
+    write_manifest(&mut broker, 0);
+    assert!(serving(&broker, index).is_empty());
+    let (partition, target) = (partition(index), Target::Latest);
+    let (epoch, isolation, reader) = Default::default();
+    let lookup = Lookup { partition, epoch, target, isolation, reader };
+    assert!(broker.ask(Request::Lookup(vec![lookup])).is_none());
+    assert!(broker.ask(Request::Describe(vec![partition])).is_none());
+    let (_, events) = broker.stalled.take().expect("it is stalled");
+    broker.settle(events.into_iter().map(|event| (1, event)).collect());
+    assert_eq!(late_offsets(&mut broker), [3, 1]);
 }
 
 #[test]
