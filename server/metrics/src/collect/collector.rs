@@ -156,7 +156,7 @@ impl Collector {
         let shards = self.monitor.shards()?;
         let snapshots = shards.snapshots().await?;
         let mut traffic = counters::traffic(shards, &snapshots).await?;
-        let logs = logs::served(shards).await?;
+        let logs = logs::served(shards, &snapshots[0].image, self.is_clustered).await?;
         counters::count_partitions(&mut traffic, &logs, &snapshots[0].image);
         counters::add_partition_traffic(&mut traffic, &logs, &snapshots[0].image);
         counters::with_clients(shards, traffic).await

@@ -20,6 +20,9 @@ use crate::store;
 /// Partitions of one request to the engine: a fraction of a millisecond.
 const AT_ONCE: usize = 500;
 
+/// How often the shards are surveyed at most, while logs are missed between them.
+const PASSES: usize = 3;
+
 /// The replicas of a topic on this broker.
 pub struct TopicLogs {
     pub topic: Arc<Topic>,
@@ -73,10 +76,10 @@ pub(super) async fn survey(
     is_clustered: bool,
     most: usize,
 ) -> Result<Logs, Problem> {
-    let mut logs = Logs { remote: store::without_logs(), ..served(shards).await? };
+    let found = served(shards, image, is_clustered).await?;
+    let mut logs = Logs { remote: store::without_logs(), ..found };
     let own = BrokerId(shards.identity.node_id);
-    let (mut topics, mut partitions, mut missing) =
-        (Largest::new(most), Largest::new(most), vec![]);
+    let (mut topics, mut partitions) = (Largest::new(most), Largest::new(most));
     for topic in image.topics() {
         let (before, replicas_before) = (logs.bytes, logs.replication.replicas);
         let (mut is_reporter, mut remote) = (!is_clustered, None);
@@ -90,10 +93,7 @@ pub(super) async fn survey(
                 continue;
             }
             logs.replication.replicas += 1;
-            let Some(log) = logs.served.get(&partition) else {
-                missing.push((&*topic.name, partition));
-                continue;
-            };
+            let Some(log) = logs.served.get(&partition) else { continue };
             let Surveyed { bytes, start, end, is_uncleanable, backlog_bytes, .. } = *log;
             let leadership = Leadership::of(log, &state);
             if let Some(leadership) = &leadership {
@@ -120,43 +120,142 @@ pub(super) async fn survey(
         }
     }
     (logs.topics, logs.partitions) = (topics.into_vec(), partitions.into_vec());
-    count_offline(shards, &missing, &mut logs).await?;
     Ok(logs)
 }
 
-async fn count_offline(
+/// Finds the logs that are online, and counts those that are offline.
+pub(super) async fn served(
     shards: &Shards,
-    missing: &[(&str, TopicPartition)],
-    logs: &mut Logs,
-) -> Result<(), Problem> {
-    // Offline, or deleted or moved just now.
-    for some in missing.chunks(AT_ONCE) {
-        let request = Request::Describe(some.iter().map(|(_, partition)| *partition).collect());
-        let Some(Reply::Describe(all)) = shards.submit(vec![request]).await?.pop() else {
-            continue;
-        };
-        for ((topic, partition), result) in some.iter().zip(all) {
-            if matches!(result, Err(ReadError::Offline)) {
-                logs.offline += 1;
-                keep_example(&mut logs.first_offline, topic, partition.index.0);
-            }
-        }
-    }
-    Ok(())
+    image: &Image,
+    is_clustered: bool,
+) -> Result<Logs, Problem> {
+    let host = is_clustered.then_some(BrokerId(shards.identity.node_id));
+    let ask = |shard, request| shards.submit_to(shard, vec![request]);
+    find_logs(shards.count(), ask, image, host).await
 }
 
-pub(super) async fn served(shards: &Shards) -> Result<Logs, Problem> {
+/// The shards answer one after another, so a log that is handed over meanwhile may be on none.
+/// Its description waits until it has arrived, and the next pass finds it.
+async fn find_logs<F: Future<Output = Result<Vec<Reply>, Problem>>>(
+    shards: usize,
+    ask: impl Fn(usize, Request) -> F,
+    image: &Image,
+    host: Option<BrokerId>,
+) -> Result<Logs, Problem> {
     let mut all = Logs::default();
-    for shard in 0..shards.count() {
-        let mut next = Some(0);
-        while let Some(from) = next.take() {
-            let reply = shards.submit_to(shard, vec![Request::Survey(from)]).await?.pop();
-            if let Some(Reply::Survey(logs, more)) = reply {
-                all.owners.extend(logs.iter().map(|log| (log.partition, shard)));
-                all.served.extend(logs.into_iter().map(|log| (log.partition, log)));
-                next = more;
+    for _ in 0..PASSES {
+        for shard in 0..shards {
+            let mut next = Some(0);
+            while let Some(from) = next.take() {
+                let reply = ask(shard, Request::Survey(from)).await?.pop();
+                if let Some(Reply::Survey(logs, more)) = reply {
+                    all.owners.extend(logs.iter().map(|log| (log.partition, shard)));
+                    all.served.extend(logs.into_iter().map(|log| (log.partition, log)));
+                    next = more;
+                }
             }
+        }
+        let (missing, mut has_missed) = (missing(&all, image, host), false);
+        (all.offline, all.first_offline) = (0, None);
+        for (number, some) in missing.chunks(AT_ONCE).enumerate() {
+            let request = Request::Describe(some.iter().map(|(_, partition)| *partition).collect());
+            let Some(Reply::Describe(results)) = ask(number % shards, request).await?.pop() else {
+                continue;
+            };
+            for ((topic, partition), result) in some.iter().zip(results) {
+                has_missed |= matches!(result, Ok(_) | Err(ReadError::Moved));
+                if matches!(result, Err(ReadError::Offline)) {
+                    all.offline += 1;
+                    keep_example(&mut all.first_offline, topic, partition.index.0);
+                }
+            }
+        }
+        if !has_missed {
+            break;
         }
     }
     Ok(all)
+}
+
+/// The replicas that were not found, with their topics. `host` is this broker in a cluster.
+fn missing<'a>(
+    found: &Logs,
+    image: &'a Image,
+    host: Option<BrokerId>,
+) -> Vec<(&'a str, TopicPartition)> {
+    let mut missing = Vec::new();
+    for topic in image.topics() {
+        let is_hosted = |partition: &TopicPartition| {
+            host.is_none_or(|host| topic.replicas(partition.index).any(|(id, _)| id == host))
+        };
+        let hosted = topic.partitions_from(0).filter(is_hosted);
+        let unserved = hosted.filter(|partition| !found.served.contains_key(partition));
+        missing.extend(unserved.map(|partition| (&*topic.name, partition)));
+    }
+    missing
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::future::ready;
+
+    use corelog_core::id::{PartitionIndex, TopicId};
+    use corelog_core::metadata::record::{Broker, DirectoryId};
+    use corelog_core::metadata::{Delta, Record, first_state};
+    use futures_util::FutureExt;
+
+    use super::*;
+
+    #[test]
+    fn a_log_that_is_missed_between_two_shards_is_looked_for_again() {
+        let (id, index) = (TopicId([7; 16]), PartitionIndex(0));
+        let broker = Broker { id: BrokerId(1), directory: DirectoryId([3; 16]) };
+        let state = Record::Partition(first_state(broker, id, index));
+        let records = [Record::Topic { name: "t".into(), id }, state];
+        let image = Delta::from_records(&Image::default(), &records).expect("a topic").image;
+        let (bytes, start, end, is_uncleanable, backlog_bytes, log_end) = Default::default();
+        let (role, replicas, traffic, remote) = Default::default();
+        let partition = TopicPartition { topic: id, index };
+        let log = Surveyed {
+            partition,
+            bytes,
+            start,
+            end,
+            is_uncleanable,
+            backlog_bytes,
+            log_end,
+            role,
+            replicas,
+            traffic,
+            remote,
+        };
+        // The broker, the first pass in which shard 0 has the log, and its description until
+        // then; the passes, and the logs that are found and offline.
+        for row @ (host, arrival, error, expected) in [
+            (None, 1, ReadError::Moved, (1, 1, 0)),
+            (None, 2, ReadError::Moved, (2, 1, 0)),
+            (Some(1), 2, ReadError::Moved, (2, 1, 0)),
+            (Some(2), 9, ReadError::Moved, (1, 0, 0)),
+            (None, 9, ReadError::Moved, (PASSES, 0, 0)),
+            (None, 9, ReadError::Offline, (1, 0, 1)),
+            (None, 9, ReadError::UnknownPartition, (1, 0, 0)),
+        ] {
+            let passes = Cell::new(0);
+            let ask = |shard, request| {
+                let reply = match request {
+                    Request::Survey(_) => {
+                        passes.update(|count| count + usize::from(shard == 0));
+                        let has_log = shard == 0 && passes.get() >= arrival;
+                        Reply::Survey(Vec::from_iter(has_log.then_some(log)), None)
+                    }
+                    _ => Reply::Describe(vec![Err(error)]),
+                };
+                ready(Ok(vec![reply]))
+            };
+            let logs = find_logs(2, ask, &image, host.map(BrokerId)).now_or_never();
+            let logs = logs.and_then(Result::ok).expect("all shards answer");
+            assert_eq!((passes.get(), logs.served.len(), logs.offline), expected, "{row:?}");
+        }
+    }
 }
