@@ -142,3 +142,21 @@ impl Context<'_> {
         self.fx.notices.push(notice);
     }
 }
+
+#[cfg(test)]
+impl<'a> Context<'a> {
+    /// The surroundings of a registered shard at the time 0.
+    pub(crate) fn of(setup: &crate::io::setup::ShardSetup, fx: &'a mut Effects) -> Context<'a> {
+        Context {
+            shard: setup.id,
+            placement: Arc::new(setup.placement()),
+            is_fenced: false,
+            broker_epoch: BrokerEpoch(1),
+            now: Now::default(),
+            fx,
+            own: VecDeque::new(),
+            gates: Gates::default(),
+            names: Names::default(),
+        }
+    }
+}

@@ -35,4 +35,5 @@ pub mod share;
 pub mod share_state;
 pub(crate) mod throttle;
 pub mod traffic;
+pub(crate) mod unannounced;
 pub mod verify;

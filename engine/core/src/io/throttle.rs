@@ -315,6 +315,25 @@ mod tests {
     }
 
     #[test]
+    fn the_messages_of_a_second_do_not_depend_on_the_transfers() {
+        let setup = ShardSetup { shards: 2, ..ShardSetup::small([]) };
+        for transfers in [100, 10_000] {
+            let mut effects = Effects::default();
+            let mut throttle = Throttle {
+                version: Some(setup.image.version()),
+                bucket: Some(Bucket { rate: RATE.into(), credit: 0, refilled: Instant(0) }),
+                ..Throttle::new("", "", Message::LeaderThrottle)
+            };
+            let cx = &mut Context::of(&setup, &mut effects);
+            for number in 0..transfers {
+                cx.now.instant = Instant(number * 1_000_000 / transfers);
+                throttle.spend(RATE / transfers, cx);
+            }
+            assert_eq!(effects.messages.len() as u64, 1_000 / BROADCAST_MS, "{transfers}");
+        }
+    }
+
+    #[test]
     fn a_list_names_the_replicas_of_one_broker() {
         let rows: &[(&str, Option<&[u32]>)] = &[
             ("*", None),

@@ -8,6 +8,7 @@ use crate::io::context::Context;
 use crate::io::event::Event;
 use crate::io::message::Message;
 use crate::io::remote::RemoteLimits;
+use crate::io::unannounced::Unannounced;
 use crate::remote::store::StoreError;
 
 /// Requests of a shard in flight: so many uploads, and so many others.
@@ -94,8 +95,7 @@ pub(super) struct Pool {
     paid_at: Instant,
     /// The same without what others have uploaded while this shard waited, so that none starves.
     turn_at: Instant,
-    /// Uploaded bytes that the other shards have not heard of.
-    unannounced: u64,
+    unannounced: Unannounced,
 }
 
 impl Pool {
@@ -111,7 +111,7 @@ impl Pool {
             admitted: None,
             paid_at: Instant(0),
             turn_at: Instant(0),
-            unannounced: 0,
+            unannounced: Unannounced::default(),
         }
     }
 
@@ -196,13 +196,7 @@ impl Pool {
         }
         self.on_spent(bytes, cx.now.instant);
         self.turn_at = self.paid_at;
-        self.unannounced += bytes;
-        if self.unannounced >= rate / 100 {
-            let (bytes, own) = (std::mem::take(&mut self.unannounced), cx.shard);
-            for shard in cx.placement.shards().filter(|shard| *shard != own) {
-                cx.send(shard, Message::Uploaded(bytes));
-            }
-        }
+        self.unannounced.add(bytes, rate, Message::Uploaded, cx);
     }
 
     /// Any shard uploads so many bytes. Up to 100 ms of unused rate pay for them.

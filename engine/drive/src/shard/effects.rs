@@ -6,12 +6,13 @@ use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use corelog_core::id::Instant;
 use corelog_core::io::effect::{Durability, Effects, FileAction, WriteSegment};
 use corelog_core::io::job::{Job, Priority};
 
 use crate::connection::service::Service;
 use crate::peer::Peers;
-use crate::removed::{Removals, Removed};
+use crate::removed::{Removals, Removed, Untold};
 use crate::ring::ShardRing;
 use crate::runtime::mailbox::MailboxMessage;
 use crate::settings::ObjectStore;
@@ -24,6 +25,7 @@ pub(crate) struct EffectHandler<S> {
     pub(crate) ring: Rc<RefCell<ShardRing>>,
     pub(crate) helpers: HelperHandles,
     pub(crate) outbox: Outbox,
+    pub(crate) untold: RefCell<Untold>,
     pub(crate) state: Rc<ShardState>,
     pub(crate) service: Rc<S>,
     pub(crate) peers: Peers,
@@ -60,7 +62,8 @@ impl<S: Service> EffectHandler<S> {
         if !removed.is_empty() {
             let removed = Removals(Arc::new(removed));
             ring.forget(&removed);
-            self.tell_removed(&removed);
+            self.untold.borrow_mut().add(&removed);
+            self.tell_removed(self.state.clock.instant());
         }
         effects.files.drain(..).for_each(|effect| self.helpers.files.perform(effect));
         effects.reads.drain(..).for_each(|read| ring.read_file(read));
@@ -102,9 +105,11 @@ impl<S: Service> EffectHandler<S> {
     }
 
     /// Any shard may have sent a file to a client, and have it open still.
-    fn tell_removed(&self, removed: &Removals) {
+    pub(crate) fn tell_removed(&self, now: Instant) {
+        let Some(removed) = self.untold.borrow_mut().take_due(now) else { return };
         let others = (0..self.outbox.shards()).filter(|to| *to != usize::from(self.state.id().0));
         others.for_each(|to| self.outbox.push(to, MailboxMessage::Removed(removed.clone())));
+        self.outbox.wake_receivers(&mut self.state.crossings.borrow_mut());
     }
 
     /// Sends all requests and messages, then wakes each receiving shard once.

@@ -152,6 +152,7 @@ impl<S: Service> ShardLoop<S> {
             let now = self.clock.now();
             self.advance_phase(now.instant);
             self.state.publish_load(now.instant);
+            self.effect_handler.tell_removed(now.instant);
             self.collect_events(now)?;
             self.turn.arrivals.drain(..).for_each(|moved| self.acceptor.adopt(moved));
             if !self.turn.waiting.is_empty() {
@@ -431,7 +432,8 @@ impl<S: Service> ShardLoop<S> {
         let again = self.turn.measured.plus_ms(MEASURE_MS);
         let measure = self.wants_measures().then_some(again);
         let phase = self.turn.phase.deadline();
-        let deadlines = [self.shard.next_deadline(), phase, measure, self.timers.next()];
+        let removals = self.effect_handler.untold.borrow().next_deadline();
+        let deadlines = [self.shard.next_deadline(), phase, measure, removals, self.timers.next()];
         deadlines.into_iter().flatten().min()
     }
 }

@@ -264,6 +264,7 @@ fn prepare<S: Service>(
         helpers,
         store: context.store,
         outbox: Outbox::new(context.mailboxes),
+        untold: RefCell::default(),
         state: state.clone(),
         service,
     };
