@@ -223,7 +223,58 @@ impl Drop for LentPages {
 
 #[cfg(test)]
 mod tests {
+    use std::net::{Shutdown, TcpListener, TcpStream};
+
+    use corelog_mem::{POOLED_BYTES, SlabWriter, mark_lent, use_pool};
+
     use super::*;
+
+    /// A slab of the pool, whose thread may need a while for the first.
+    fn pooled_slab() -> SlabWriter {
+        use_pool("lending".into(), || {});
+        for _ in 0..10_000 {
+            let mut slab = SlabWriter::new(POOLED_BYTES);
+            slab.append_zeros(POOLED_BYTES);
+            if mark_lent(slab.bytes()) {
+                return slab;
+            }
+            std::thread::sleep(std::time::Duration::from_millis(5));
+        }
+        panic!("the pool has no slab");
+    }
+
+    #[test]
+    fn a_connection_copies_for_a_while_after_its_socket_left_bytes_in_the_pipe() {
+        let (slab, clock) = (pooled_slab(), Clock::start());
+        let shard = Rc::new(Lending::new(1, 1 << 30, clock));
+        shard.paused_until.set(Instant(0));
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+        // The connection that works comes second, since the other one must not pause it.
+        for takes_all in [false, true] {
+            let stream = TcpStream::connect(listener.local_addr().expect("an address"));
+            let stream = stream.expect("it connects");
+            rustix::net::sockopt::set_socket_send_buffer_size(&stream, 200 << 10).expect("set");
+            if !takes_all {
+                stream.shutdown(Shutdown::Write).expect("it is connected");
+            }
+            let transport = Transport::plain(stream.into());
+            let (pages, before) = (LentPages::new(shard.clone(), &transport), clock.instant());
+            let bytes = &slab.bytes()[..64 << 10];
+            let Some(sent) = pages.send(bytes, Rest::None) else {
+                return eprintln!("skipped: the kernel lends no pages");
+            };
+            assert_eq!(sent.ok(), takes_all.then_some(bytes.len()));
+            let (suits, end) = (pages.suits(bytes), pages.paused_until.get());
+            if takes_all {
+                assert!(suits);
+            } else {
+                assert!((before.plus_ms(BACKOFF_MS)..NEVER).contains(&end));
+                assert!(!suits || clock.instant() >= end);
+                pages.paused_until.set(clock.instant());
+                assert!(pages.suits(bytes));
+            }
+        }
+    }
 
     #[test]
     fn a_page_counts_until_all_that_was_lent_of_it_has_left() {

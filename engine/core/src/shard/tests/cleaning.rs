@@ -106,6 +106,26 @@ fn a_smaller_buffer_restarts_a_compaction_within_it() {
     }
 }
 
+#[test]
+fn a_log_is_not_offered_to_the_balancer_while_it_is_compacted() {
+    let offered = |world: &mut World| {
+        let slot = world.shard.partitions.slot(partition(0)).expect("it has a log");
+        let storage = world.shard.partitions.storage_mut();
+        // Work counts from the first round on.
+        storage.take_work(0);
+        storage.count_work(slot, 1);
+        storage.take_work(1).1.len()
+    };
+    for is_paused in [false, true] {
+        let mut world = borrowing(is_paused);
+        assert_eq!(offered(&mut world), 0, "paused is {is_paused}");
+        let limits = ShardLimits::small().cleaner;
+        world.shard.partitions.storage_mut().set_cleaner_limits(limits, world.now.instant);
+        run_cleaner(&mut world);
+        assert_eq!(offered(&mut world), 1, "paused is {is_paused}");
+    }
+}
+
 /// A compaction that waits for its first job, or for the end of a long pause after that.
 fn borrowing(is_paused: bool) -> World {
     let mut world = dirty(1);
