@@ -14,12 +14,15 @@ use corelog_core::io::handover::{Delay, PinNotice};
 use corelog_core::io::verify::DamageNotice;
 use corelog_core::log::{Expired, Lack};
 use corelog_core::metadata::Image;
-use corelog_core::placement::load::Plan;
+use corelog_core::placement::load::{Move, Plan, Subject};
 use corelog_drive::{LogDirectory, LogRate, ShardHandle};
 
 use super::refusal::Refusal;
 use super::severity::Severity;
 use super::{cluster_notice, limit_log, remote_notice, repair_notice};
+
+/// Moves that the line about a plan of the balancer names. Partitions come first.
+const NAMED_MOVES: usize = 6;
 
 /// Whether a completed index has been logged at level info.
 static INDEX_COMPLETED: AtomicBool = AtomicBool::new(false);
@@ -118,17 +121,30 @@ fn words(names: &Names<'_>, notice: &Notice) -> (Severity, Refusal) {
         Notice::Cluster(notice) => cluster_notice::words(names.image, notice),
         Notice::ShareLoss(loss) => crate::share_loss_notice::words(names.image, loss),
         Notice::Rebalanced(group, rebalance) => rebalanced(group, rebalance),
-        Notice::Balanced(plan) => (Severity::Info, balanced(plan)),
+        Notice::Balanced(plan) => (Severity::Info, balanced(names, plan)),
     }
 }
 
-fn balanced(plan: &Plan) -> Refusal {
-    let ((logs, connections), shard) = (plan.counts(), plan.busiest.0);
-    let found = format!(
-        "balancing the shards: shard {shard} has {}% of the mean load; partitions to move: {logs}, \
-         connections: {connections}",
-        plan.percent_of_mean
-    );
+fn balanced(names: &Names<'_>, plan: &Plan) -> Refusal {
+    let why = match plan.is_return {
+        true => "the shards that own some connections' traffic have room for them again".to_owned(),
+        false => format!("shard {} has {}% of the mean load", plan.busiest.0, plan.percent_of_mean),
+    };
+    let describe = |Move { subject, from, to }: &Move| {
+        let what = match subject {
+            Subject::Log(partition) => format!("partition {}", names.partition(*partition)),
+            Subject::Connection(_) => "a connection".to_owned(),
+        };
+        format!("{what} from shard {} to {}", from.0, to.0)
+    };
+    let mut moves = Vec::from_iter(&plan.moves);
+    moves.sort_by_key(|one| matches!(one.subject, Subject::Connection(_)));
+    let mut list = Vec::from_iter(moves.into_iter().take(NAMED_MOVES).map(describe)).join(", ");
+    if let more @ 1.. = plan.moves.len().saturating_sub(NAMED_MOVES) {
+        let (logs, connections) = plan.counts();
+        list = format!("{list} and {more} more (partitions: {logs}, connections: {connections})");
+    }
+    let found = format!("balancing the shards: {why}; moving {list}");
     Refusal::new(found, "no action is needed; `shards.balance.enable=false` turns this off")
 }
 
@@ -553,6 +569,28 @@ mod tests {
         use corelog_core::io::notice::repair::RepairNotice;
         let notice = Notice::Repair(segment().partition, RepairNotice::Unrepairable);
         check(&notice, Severity::Error, "-3 is offline on this broker", "rebuilt from its leader");
+    }
+
+    #[test]
+    fn a_plan_of_the_balancer_says_what_moves_where_and_why() {
+        let log = Subject::Log(segment().partition);
+        let connection = Subject::Connection(corelog_core::placement::load::ConnectionId(1));
+        let rows: [(&[Subject], bool, &str); 3] = [
+            (
+                &[connection, log],
+                false,
+                "shard 2 has 180% of the mean load; moving partition AAAAAAAAAAAAAAAAAAAAAA-3 from \
+                 shard 2 to 0, a connection from shard 2 to 0",
+            ),
+            (&[connection], true, "room for them again; moving a connection from shard 2 to 0"),
+            (&[log; 128], false, "to 0 and 122 more (partitions: 128, connections: 0)"),
+        ];
+        for (subjects, is_return, what) in rows {
+            let (busiest, to) = (ShardId(2), ShardId(0));
+            let moves = subjects.iter().map(|&subject| Move { subject, from: busiest, to });
+            let plan = Plan { moves: moves.collect(), busiest, percent_of_mean: 180, is_return };
+            check(&Notice::Balanced(plan), Severity::Info, what, "shards.balance.enable");
+        }
     }
 
     fn check(notice: &Notice, severity: Severity, what: &str, remedy: &str) {

@@ -96,6 +96,8 @@ pub struct Plan {
     pub busiest: ShardId,
     /// That load, in percent of the mean.
     pub percent_of_mean: u64,
+    /// Whether the moves relieve no shard, but send parted connections back to their traffic.
+    pub is_return: bool,
 }
 
 impl Plan {

@@ -119,7 +119,8 @@ impl Layout {
         for (rank, source) in sources.into_iter().take(MOST_SOURCES).enumerate() {
             self.relieve(source, rank < MOST_EXCHANGES);
         }
-        if self.moves.is_empty() {
+        let is_return = self.moves.is_empty();
+        if is_return {
             (0..self.sites.len()).for_each(|site| self.rejoin(site));
         }
         let shard = |site: usize| self.sites[site].shard;
@@ -129,7 +130,7 @@ impl Layout {
             to: shard(*to),
         }));
         let (busiest, percent_of_mean) = (shard(busiest), 100 * highest / self.mean.max(1));
-        (!moves.is_empty()).then_some(Plan { moves, busiest, percent_of_mean })
+        (!moves.is_empty()).then_some(Plan { moves, busiest, percent_of_mean, is_return })
     }
 
     /// Tries the cheapest remedy first: moves that overload no target, then those that leave the
