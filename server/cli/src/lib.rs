@@ -34,6 +34,7 @@ mod remote;
 mod rest;
 mod rights;
 mod separator;
+mod shortcut;
 mod unread;
 
 mod acl;
@@ -205,9 +206,8 @@ pub fn run(commit: Option<&'static str>) -> ExitCode {
     if std::env::args_os().nth(1).is_some_and(|word| word == corelog_daemon::MIRRORS_COMMAND) {
         return corelog_daemon::run_mirrors();
     }
-    let mut root = Cli::command();
     let line = consume::short_flag::resolve(std::env::args_os().collect());
-    let mut matches = root.try_get_matches_from_mut(&line).unwrap_or_else(|error| error.exit());
+    let (root, mut matches) = shortcut::parse(&line);
     if let Err(failure) = prepare(&root, &matches) {
         return report(failure);
     }
