@@ -1,7 +1,8 @@
 //! A broker on a directory in memory. The disk answers at once.
 
+use std::array::from_fn;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
 use corelog_core::boot::effect::BootStep;
@@ -630,10 +631,13 @@ impl Broker {
 
 /// A batch of one record of 1,000 bytes, which says which one it is.
 pub(crate) fn numbered(number: i64) -> Bytes {
-    let value: Vec<u8> = (0..1000).map(|at| (at ^ number) as u8).collect();
+    // Made once, since the tests are not optimised.
+    static VALUES: LazyLock<[Vec<u8>; 256]> =
+        LazyLock::new(|| from_fn(|number| (0..1000).map(|at| (at ^ number) as u8).collect()));
+    let value = &VALUES[usize::from(number as u8)];
     let mut builder = BatchBuilder::new(Codec::None);
     let timestamp = Timestamp(1_000 + number);
-    builder.append(NewRecord { timestamp, key: None, value: Some(&value), headers: &[] });
+    builder.append(NewRecord { timestamp, key: None, value: Some(value), headers: &[] });
     builder.build().expect("a small batch")
 }
 

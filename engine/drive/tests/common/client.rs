@@ -170,7 +170,10 @@ fn number(bytes: &[u8]) -> i64 {
 
 /// A batch of one record, which says which one it is.
 pub(crate) fn batch(number: u64, len: usize) -> Bytes {
-    let value: Vec<u8> = (0..len).map(|i| (i as u64 ^ number) as u8).collect();
+    // One period is repeated, since the tests are not optimised.
+    let period: Vec<u8> = (0..len.min(256)).map(|i| (i as u64 ^ number) as u8).collect();
+    let mut value = period.repeat(len.div_ceil(256));
+    value.truncate(len);
     let key = number.to_le_bytes();
     let mut builder = BatchBuilder::new(Codec::None);
     let timestamp = Timestamp(1_700_000_000_000 + number as i64);
