@@ -1,5 +1,6 @@
 """The options and fixtures that all Python suites share."""
 
+import gc
 import os
 import signal
 import uuid
@@ -22,6 +23,8 @@ def pytest_addoption(parser):
                      help="also fail on latency and on a single stall; needs an idle machine")
     parser.addoption("--reference", action="store_true",
                      help="run the client suites against Apache Kafka")
+    parser.addoption("--record", action="store_true",
+                     help="renew Kafka's recorded answers in tests/clients/differential")
     parser.addoption("--bootstrap", metavar="HOST:PORT",
                      help="run tests/clients/suite against the broker that listens there")
     parser.addoption("--log-dir", metavar="DIR", help="where that broker keeps its segments")
@@ -50,6 +53,11 @@ def pytest_configure(config):
     os.environ.setdefault("PYTEST_DEBUG_TEMPROOT", str(TARGET))
     # An interrupted run stops its servers.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
+
+
+def pytest_collection_finish():
+    """The modules and the thousands of tests stay, so the collector need not visit them again."""
+    gc.freeze()
 
 
 def pytest_unconfigure(config):

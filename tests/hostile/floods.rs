@@ -8,6 +8,7 @@ use corelog_live::calls::{self, FETCH, Limits, METADATA, Place};
 use corelog_live::client::{Client, ClientError};
 use corelog_live::report::{NotPassed, Outcome};
 use corelog_wire::api::Request;
+use corelog_wire::header::encode_request;
 use corelog_wire::messages::metadata::MetadataRequest;
 use corelog_wire::populate::Seed;
 
@@ -119,9 +120,12 @@ fn pour<R: Request>(
     request: &R,
     times: usize,
 ) -> Result<usize, NotPassed> {
-    for sent in 0..times {
-        if let Err(error) = client.send(version, request) {
-            tolerate(&error)?;
+    const AT_ONCE: usize = 100;
+    let frame = encode_request(version, 1, Some("hostile"), request)?;
+    let frames = frame.into_bytes().unwrap_or_default().repeat(AT_ONCE);
+    for sent in (0..times).step_by(AT_ONCE) {
+        if let Err(error) = client.send_bytes(&frames) {
+            tolerate(&error.into())?;
             return Ok(sent);
         }
     }

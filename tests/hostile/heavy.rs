@@ -38,7 +38,7 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(300);
 const WIDEST: usize = 8 << 20;
 const NARROW: usize = 32 << 10;
 /// Without `--long`, the seed chooses one API in so many for the widest requests.
-const ONE_API_IN: u64 = 8;
+const ONE_API_IN: u64 = 16;
 /// The last version of Produce and Fetch that names topics.
 const BY_NAME: i16 = 12;
 /// The same where each element is a question of its own to the engine.

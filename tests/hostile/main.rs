@@ -48,7 +48,7 @@ struct Options {
     /// Also fail on latency, on resident size and on a single stall; needs an idle machine
     #[arg(long)]
     timings: bool,
-    /// Repeat the wide requests for every API and version, not for a sample
+    /// Repeat the wide requests for every API and version, not for a sample; harm more requests
     #[arg(long)]
     long: bool,
 }

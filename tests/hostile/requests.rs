@@ -25,6 +25,8 @@ const PATIENCE_FOR_SILENCE: Duration = Duration::from_millis(20);
 const CUTS: usize = 40;
 const CHANGES: usize = 60;
 const CLAIMS: usize = 60;
+/// Without `--long`, one in so many of those is sent.
+const ONE_IN: usize = 4;
 const FLIPS_MAX: usize = 4;
 
 /// Counts and lengths of 4 bytes, of 2, and as varints of 5: huge, negative, none.
@@ -96,6 +98,7 @@ impl Attacker<'_> {
             Harm::Change => CHANGES,
             Harm::Claim => CLAIMS,
         };
+        let times = if self.site.is_long { times } else { times / ONE_IN };
         for _ in 0..times {
             let body: R = message(self.seed, version);
             let frame = encode_request(version, 1, Some("hostile"), &body)?;

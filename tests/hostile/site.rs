@@ -74,6 +74,8 @@ pub(crate) struct Site {
     /// The peak of the heap after the previous test.
     heap_peak: Option<u64>,
     checks_timings: bool,
+    /// Whether tests run all their repetitions.
+    pub(crate) is_long: bool,
     pauses: Pauses,
 }
 
@@ -132,7 +134,17 @@ impl Site {
         let (heap_peak, checks_timings) = (metrics::heap_peak_bytes(http)?, options.timings);
         let connections = Cell::new(0);
         let pauses = Pauses::watch(size.cores.split(',').count());
-        Ok(Site { broker, size, bystander, connections, http, heap_peak, checks_timings, pauses })
+        Ok(Site {
+            broker,
+            size,
+            bystander,
+            connections,
+            http,
+            heap_peak,
+            checks_timings,
+            is_long: options.long,
+            pauses,
+        })
     }
 
     /// A connection for bad use.

@@ -23,7 +23,6 @@ const MEMORY_PER_BYTE: usize = 43;
 /// The frame's reference count, allocated when the first slice of it is taken.
 const MEMORY_PER_FRAME: usize = 64;
 
-const VALUES_PER_VERSION: u64 = 4;
 /// Positions attacked in one value; longer values are attacked at random positions.
 const POSITIONS: usize = 400;
 
@@ -78,7 +77,9 @@ fn positions(len: usize, seed: &mut Seed) -> Vec<usize> {
 }
 
 fn attack_version<M: Message>(version: i16) {
-    for number in 0..VALUES_PER_VERSION {
+    // `scripts/soak wire` asks for more.
+    let values = if std::env::var_os("MORE_VALUES").is_some() { 4 } else { 2 };
+    for number in 0..values {
         let seed = &mut Seed(number);
         let whole = encode(&message::<M>(seed, version), version);
         for position in positions(whole.len(), seed) {

@@ -18,7 +18,10 @@ use corelog_wire::writer::Writer;
 use kafka_protocol::messages::{self as theirs, RequestKind, ResponseKind};
 use kafka_protocol::protocol::Decodable;
 
-const VALUES_PER_VERSION: u64 = 200;
+/// `scripts/soak wire` asks for more.
+fn values_per_version() -> u64 {
+    if std::env::var_os("MORE_VALUES").is_some() { 200 } else { 25 }
+}
 
 /// Versions that we serve or send and the oracle does not know.
 const NOT_IN_ORACLE: &[(ApiKey, i16)] = &[
@@ -193,7 +196,7 @@ fn quoted_len(text: &str) -> usize {
 }
 
 fn check<M: Message>(version: i16, theirs: Option<&dyn Fn(Bytes) -> Theirs>) {
-    for seed in 0..VALUES_PER_VERSION {
+    for seed in 0..values_per_version() {
         let body: M = message(&mut Seed(seed), version);
         let bytes = ours(&body, version);
         read_back(&body, &bytes, version);

@@ -16,18 +16,23 @@ HIDDEN = ("stored_key", "server_key")
 NO_DIRECTORY = "A" * 22
 
 
+def kafkas(data):
+    """The segments of Kafka's metadata log, and then its latest snapshot."""
+    folder = Path(data, "__cluster_metadata-0")
+    return [*sorted(folder.glob("*.log")), max(folder.glob("*.checkpoint"))]
+
+
 def failures(corelog, their_data, our_data, data):
     """`data` is an empty directory."""
     java = reference()
-    theirs = Path(their_data, "__cluster_metadata-0")
     ours = Path(our_data, "topics/AAAAAAAAAAAAAAAAAAAAAQ/0")
     log, snapshot = sorted(ours.glob("*.log")), max(ours.glob("*.checkpoint"))
-    their_log, their_snapshot = sorted(theirs.glob("*.log")), max(theirs.glob("*.checkpoint"))
+    *their_log, their_snapshot = kafkas(their_data)
     records, made = data / "records.json", data / "made.log"
     records.write_text(json.dumps(metadata_records.ALL))
     # What Corelog is given, and what Kafka is.
     cases = {made: [made], their_log[-1]: their_log, their_snapshot: [their_snapshot],
-             theirs.parent: their_log, log[-2]: log[:-1], log[-1]: log, snapshot: [snapshot]}
+             their_data: their_log, log[-2]: log[:-1], log[-1]: log, snapshot: [snapshot]}
     images = output(*java, "MetadataImages", records, made, *map(listed, cases.values()))
     for path, image in zip(cases, images.splitlines(), strict=True):
         lines = output(corelog, "metadata", "dump", path, "-o", "json").splitlines()[1:]

@@ -44,7 +44,13 @@ class Neutral:
         chosen = (field in MEASURED and value >= 0 or field == "ProducerId" and 0 <= value < 10**12
                   or field in ("SessionId", "ClusterId", "SubscriptionId") and value
                   or field == "MemberId" and value and not OUR_NAME.fullmatch(value))
-        return "some" if chosen else value
+        return "some" if chosen else relative(value)
+
+
+def relative(value):
+    """The times that the cases give their records are others in each run."""
+    is_time = isinstance(value, int) and abs(value - batches.NOW) < 1000
+    return f"now{value - batches.NOW:+}" if is_time else value
 
 
 def without_size(partition):

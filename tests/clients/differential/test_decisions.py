@@ -9,9 +9,13 @@ from tests.cluster import CLIENTS
 
 
 @pytest.mark.parametrize(("flag", "checker", "cases"), [
-    ("--partition-changes", "PartitionChanges", "200000"),
-    ("--acl-decisions", "AclDecisions", "5000"),
-], ids=["partition-changes", "acl-decisions"])
+    pytest.param("--partition-changes", "PartitionChanges", "20000", id="partition-changes"),
+    pytest.param("--acl-decisions", "AclDecisions", "1000", id="acl-decisions"),
+    pytest.param("--partition-changes", "PartitionChanges", "200000", id="more-partition-changes",
+                 marks=pytest.mark.matrix),
+    pytest.param("--acl-decisions", "AclDecisions", "5000", id="more-acl-decisions",
+                 marks=pytest.mark.matrix),
+])
 def test_kafka_decides_the_same(binary, flag, checker, cases):
     command = reference(checker, cases)
     with subprocess.Popen([binary.with_name("sim"), flag, "--seeds", cases, "--from", "0"],

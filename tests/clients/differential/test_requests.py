@@ -1,8 +1,10 @@
 """Puts the same requests to Apache Kafka and Corelog and compares the answers; see README.md."""
 
+import types
+
 import pytest
 
-from tests.clients.differential import brokers, compare, known, metadata_files
+from tests.clients.differential import brokers, compare, known, metadata_files, recordings
 from tests.clients.differential.cases import prepare
 from tests.clients.differential.interview import Interview
 from tests.cluster import single
@@ -31,10 +33,18 @@ def corelog(binary, tmp_path_factory):
     return interview
 
 
-@pytest.fixture(scope="module")
-def kafka(corelog, tmp_path_factory):
-    with brokers.kafka(tmp_path_factory.mktemp("kafka"), BOTH) as node:
-        return interviewed(node, corelog.versions)
+@pytest.fixture(scope="module", params=recordings.SOURCES)
+def kafka(request, corelog, tmp_path_factory):
+    node = brokers.kafka(tmp_path_factory.mktemp("kafka"), BOTH)
+
+    def ask():
+        with node:
+            answers = interviewed(node, corelog.versions).answers
+        return answers, metadata_files.kafkas(node.data)
+
+    recording = recordings.Recording(recordings.HERE / "kafka.zip", (BOTH, corelog.versions))
+    answers = recording.answers(request.config, request.param, node.data, ask)
+    return types.SimpleNamespace(answers=answers, directory=node.data)
 
 
 def interviewed(node, served=None):

@@ -14,6 +14,8 @@ DELEGATING = ("java", "franz-go")
 KEYTAB_READERS = ("franz-go", "sarama")
 # The Java client refuses these tokens itself, and retries an unmapped user for a minute.
 NOT_WITH_JAVA = ("expired-token", "unsigned-token", "unmapped-user")
+# A refusal reaches a client as TLS's alert, as SASL's error, or as OAuth's challenge.
+FOR_EACH_CLIENT = ("foreign-certificate", "wrong-password", "foreign-token")
 
 PAIRS = [(client, mechanism) for client in CLIENTS for mechanism in FAULTS
          if mechanism not in LACKS.get(client, ())
@@ -21,6 +23,12 @@ PAIRS = [(client, mechanism) for client in CLIENTS for mechanism in FAULTS
 REFUSALS = [(client, mechanism, fault) for client, mechanism in PAIRS for fault in FAULTS[mechanism]
             if not (client == "java" and fault in NOT_WITH_JAVA)
             and (fault != "unmapped-user" or client in KEYTAB_READERS)]
+
+
+def sampled(cases, is_quick):
+    """The other cases run the same code of the broker, and are left to `scripts/soak matrix`."""
+    return [pytest.param(*case, marks=[] if is_quick(*case) else pytest.mark.matrix)
+            for case in cases]
 
 
 @pytest.fixture(scope="module")
@@ -46,13 +54,16 @@ def test_accepted(logins, client, mechanism):
     logins.login(client, logins.right[mechanism])
 
 
-@pytest.mark.parametrize(("client", "mechanism"), indirect=["client"],
-                         argvalues=[pair for pair in PAIRS if pair[1] not in ("TLS", DELEGATED)])
+@pytest.mark.parametrize(("client", "mechanism"), sampled(
+    (pair for pair in PAIRS if pair[1] not in ("TLS", DELEGATED)),
+    lambda client, _: client in ("java", "franz-go")), indirect=["client"])
 def test_accepted_without_tls(logins, client, mechanism):
     logins.login(client, logins.right[mechanism].but(listener="CLEAR"))
 
 
-@pytest.mark.parametrize(("client", "mechanism", "fault"), REFUSALS, indirect=["client"])
+@pytest.mark.parametrize(("client", "mechanism", "fault"), sampled(
+    REFUSALS, lambda client, _, fault: client == "franz-go" or fault in FOR_EACH_CLIENT),
+    indirect=["client"])
 def test_refused(logins, client, mechanism, fault):
     logins.refused(client, logins.right[mechanism], logins.wrong[mechanism, fault])
 
@@ -62,6 +73,7 @@ def test_denied(logins, client):
     logins.denied(client)
 
 
-@pytest.mark.parametrize("client", RENEWING, indirect=True)
+@pytest.mark.parametrize("client", sampled(
+    zip(RENEWING), lambda client: client in ("java", "librdkafka", "franz-go")), indirect=True)
 def test_re_authenticates(logins, client):
     logins.renews(client)

@@ -10,7 +10,7 @@ import pytest
 
 from tests import cluster
 from tests.clients.python.protocol import Unsupported
-from tests.clients.suite import answers, replicated
+from tests.clients.suite import answers, matrix, replicated
 from tests.clients.suite.clients import OLD_JAVA, install, talking_to
 from tests.clients.suite.tools import Tools
 from tests.cluster import single
@@ -23,7 +23,8 @@ QUICK = {
     "epoll": r"test_scenarios.*sarama",
     # Single requests, every client's writes and reads, a group, a transaction and some tools.
     "replicated": r"test_(fetch_sessions|resuming)\.py|test_acks.*-all|test_grown_topic"
-                  r"|test_list_describe_delete|transaction\w+\.py::test_abort"
+                  r"|test_list_describe_delete.*(librdkafka|java|franz-go)"
+                  r"|transaction\w+\.py::test_abort"
                   r"|test_kafka_(topics|reassign|metadata)|test_accept_release_reject",
 }
 # The tests that are about a single node.
@@ -55,6 +56,9 @@ def pytest_collection_modifyitems(config, items):
                 repeated.add(item)
             if not is_quick:
                 item.add_marker("soak")
+            is_long = item.get_closest_marker("soak")
+            if setup == "single" and not is_long and matrix.is_repetition(item.nodeid):
+                item.add_marker("matrix")
             for pattern, why in NOT_REPLICATED.items() if setup == "replicated" else ():
                 if re.search(pattern, item.nodeid):
                     item.add_marker(pytest.mark.skip(reason=why))

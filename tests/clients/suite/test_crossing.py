@@ -106,7 +106,7 @@ def test_corpus(tools, helper, topic, write, path):
         expect(process.returncode, 0, f"exit status of {reader[0]}")
 
 
-@pytest.fixture(scope="module", params=[20, pytest.param(300, marks=pytest.mark.soak)])
+@pytest.fixture(scope="module", params=[3, pytest.param(300, marks=pytest.mark.soak)])
 def path(request, tmp_path_factory):
     """The source of the Go toolchain, again and again up to so many megabytes."""
     path, left = tmp_path_factory.mktemp("corpus") / "text", request.param * 1_000_000

@@ -4,7 +4,7 @@ import pathlib
 
 import pytest
 
-from tests.clients.differential import brokers, compare, known
+from tests.clients.differential import brokers, compare, known, recordings
 from tests.clients.differential.rights import controller, table
 from tests.clients.differential.rights.matrix import ADMIN, Matrix, User, outline
 from tests.cluster import single
@@ -13,6 +13,7 @@ from tests.cluster.nodes import NEWEST_KAFKA, random_id
 pytestmark = pytest.mark.xdist_group("differential-rights")
 
 HERE = pathlib.Path(__file__).resolve().parent
+ASKING = [f"rights/{name}.py" for name in ("controller", "matrix", "scenarios", "table")]
 USERS = " ".join(f'user_{user}="{user}"' for user in (ADMIN, *table.PRINCIPALS))
 MODULE = (
     "org.apache.kafka.common.security.plain.PlainLoginModule required "
@@ -86,11 +87,17 @@ def by_controller(binary, tmp_path_factory):
         return served, matrix.run(served)
 
 
-def test_answers_differ_only_as_listed(by_broker, by_controller, tmp_path):
-    with brokers.kafka(tmp_path, CONTROLLER) as node:
-        matrix = Matrix((node.host, node.port), str(node.data))
-        kafka = matrix.run(by_broker[0])
-        kafka |= controller.ControllerMatrix(matrix.admin).run(by_controller[0])
+@pytest.mark.parametrize("source", recordings.SOURCES)
+def test_answers_differ_only_as_listed(pytestconfig, source, by_broker, by_controller, tmp_path):
+    def ask():
+        with brokers.kafka(tmp_path, CONTROLLER) as node:
+            matrix = Matrix((node.host, node.port), str(node.data))
+            answers = matrix.run(by_broker[0])
+            return answers | controller.ControllerMatrix(matrix.admin).run(by_controller[0]), []
+
+    inputs = CONTROLLER, table.rows(), by_broker[0], by_controller[0]
+    recording = recordings.Recording(HERE / "kafka.zip", inputs, ASKING)
+    kafka = recording.answers(pytestconfig, source, tmp_path, ask)
     corelog = by_broker[1] | by_controller[1]
     print(f"{len(corelog)} answers, for {len(table.PRINCIPALS)} principals")
     known.expect_none(known.unlisted(differences(kafka, corelog), known.entries(HERE)))
