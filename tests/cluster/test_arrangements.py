@@ -1,17 +1,22 @@
-"""A few faults and scenarios of each arrangement. The soak has all of them."""
+"""A few faults and scenarios on three clusters. The soak has each in each arrangement."""
 
 import pytest
 
 from .faults import inflict
+from .launch import OWN
 from .plans import staged
 from .scenarios import shared
 from .stage import Stage
 
 CORELOG = staged("quick", "corelog", quick=True)
 SECURED = staged("quick", "combined", quick=True, security="SSL")
+# One JVM stands for the three arrangements with Java brokers: it leads, follows and coordinates
+# beside Corelog's brokers, and under Corelog's controllers.
+MIXED = staged("quick-mixed", quick=True, kinds=("corelog", "corelog", "java"),
+               controller_kind=OWN, controllers=3)
 
 
-@staged("quick", "corelog", "corelog-leads", quick=True)
+@CORELOG
 def test_kill_leader(stage: Stage) -> None:
     inflict("kill", "leader", stage)
 
@@ -39,11 +44,6 @@ def test_rolling_restart(stage: Stage) -> None:
     shared.rolling_restart(stage)
 
 
-@staged("quick", "java-leads", quick=True)
-def test_stop_coordinator(stage: Stage) -> None:
-    inflict("stop", "coordinator", stage)
-
-
 @SECURED
 @pytest.mark.unchecked
 def test_swap_certificates(stage: Stage) -> None:
@@ -57,6 +57,8 @@ def test_fault_of_a_voter(stage: Stage, fault: str, target: str) -> None:
     inflict(fault, target, stage)
 
 
-@staged("quick", "java-under-corelog", quick=True)
-def test_kill_controller(stage: Stage) -> None:
-    inflict("kill", "controller", stage)
+@MIXED
+@pytest.mark.parametrize("fault, target",
+                         [("kill", "leader"), ("stop", "coordinator"), ("kill", "controller")])
+def test_fault_beside_java(stage: Stage, fault: str, target: str) -> None:
+    inflict(fault, target, stage)
