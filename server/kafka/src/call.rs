@@ -123,9 +123,17 @@ impl Call {
 
     /// Charges for so many more bytes of the response, once there is memory.
     pub(crate) async fn grow(&mut self, bytes: u64) {
+        self.grow_after(bytes, || ()).await;
+    }
+
+    /// The same, but calls `free` before it waits, which drops what is not charged for.
+    pub(crate) async fn grow_after(&mut self, bytes: u64, free: impl FnOnce()) {
         self.broker.shard.yield_if_needed().await;
         self.grown = self.grown.saturating_add(bytes);
-        self.broker.shard.grow_work(&mut self.charge, bytes).await;
+        if !self.charge.grow(bytes) {
+            free();
+            self.broker.shard.grow_work(&mut self.charge, bytes).await;
+        }
     }
 
     /// Gives back what was charged too much.

@@ -23,11 +23,20 @@ pub(crate) struct Descriptions {
     question: fn(&str) -> Request,
     unasked: VecDeque<Str>,
     answered: VecDeque<(Str, Described)>,
+    /// Groups of the next round.
+    round: usize,
 }
 
 impl Descriptions {
     pub(crate) fn of(ids: Vec<Str>, question: fn(&str) -> Request) -> Descriptions {
-        Descriptions { question, unasked: ids.into(), answered: VecDeque::new() }
+        Descriptions { question, unasked: ids.into(), answered: VecDeque::new(), round: ROUND }
+    }
+
+    /// The request has to wait for memory. It drops the answers that nothing is charged for, and
+    /// asks for those groups again, one at a time.
+    pub(crate) fn slow_down(&mut self) {
+        self.answered.drain(..).rev().for_each(|(id, _)| self.unasked.push_front(id));
+        self.round = 1;
     }
 
     /// The next group. The caller charges for it before it takes another. Once the response may
@@ -46,7 +55,7 @@ impl Descriptions {
 
     async fn ask_round(&mut self, call: &Call, access: &Access) {
         let mut pending = Vec::new();
-        for id in next_round(&mut self.unasked) {
+        for id in next_round(&mut self.unasked, self.round) {
             call.broker.shard.yield_if_needed().await;
             let ask = || groups::ask(&call.broker, &id, (self.question)(&id));
             let allowed = access.require(Operation::Describe, ResourceType::Group, &id);
@@ -66,9 +75,9 @@ impl Descriptions {
 
 /// Takes the groups of a round. Their answers are not charged for until they are taken, so a round
 /// has no group twice: it then holds at most one copy of what the coordinators hold.
-fn next_round(unasked: &mut VecDeque<Str>) -> Vec<Str> {
+fn next_round(unasked: &mut VecDeque<Str>, most: usize) -> Vec<Str> {
     let mut round = Vec::new();
-    while round.len() < ROUND && unasked.front().is_some_and(|id| !round.contains(id)) {
+    while round.len() < most && unasked.front().is_some_and(|id| !round.contains(id)) {
         round.extend(unasked.pop_front());
     }
     round
@@ -77,6 +86,19 @@ fn next_round(unasked: &mut VecDeque<Str>) -> Vec<Str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_request_that_waits_for_memory_holds_no_answers_and_loses_no_group() {
+        let ids =
+            |names: &[&'static str]| Vec::from_iter(names.iter().copied().map(Str::from_static));
+        let mut all = Descriptions::of(ids(&["c"]), |id| Request::Describe(id.into()));
+        let answer = |id| (id, Ok(Err(GroupError::NotFound)));
+        all.answered.extend(ids(&["a", "b"]).into_iter().map(answer));
+        all.slow_down();
+        assert!(all.answered.is_empty());
+        assert_eq!(next_round(&mut all.unasked, all.round), ids(&["a"]));
+        assert_eq!(all.unasked, ids(&["b", "c"]));
+    }
 
     #[test]
     fn a_round_has_many_groups_but_none_twice() {
@@ -89,7 +111,7 @@ mod tests {
         for (numbers, expected) in rows {
             let ids = Vec::from_iter(numbers.iter().map(|number| Str::from(number.to_string())));
             let mut unasked = VecDeque::from(ids.clone());
-            let next = || Some(next_round(&mut unasked)).filter(|round| !round.is_empty());
+            let next = || Some(next_round(&mut unasked, ROUND)).filter(|round| !round.is_empty());
             let rounds = Vec::from_iter(std::iter::from_fn(next));
             assert_eq!(Vec::from_iter(rounds.iter().map(Vec::len)), expected);
             assert_eq!(rounds.concat(), ids);

@@ -177,7 +177,7 @@ impl Drop for Released {
 
 impl Charge {
     /// Charges `more` bytes; false if there is no room for them.
-    pub(crate) fn grow(&mut self, more: u64) -> bool {
+    pub fn grow(&mut self, more: u64) -> bool {
         if self.grow_within(more) {
             return true;
         }

@@ -84,7 +84,7 @@ impl Handler for ConsumerGroupDescribeRequest {
                 }
                 Err(error) => refusal(Refused { error, why: None }),
             };
-            call.grow(size(&group)).await;
+            call.grow_after(size(&group), || all.slow_down()).await;
             groups.push(DescribedConsumerGroup { group_id, ..group });
         }
         call.respond(ConsumerGroupDescribeResponse { groups, ..Default::default() }).await

@@ -61,7 +61,7 @@ impl Handler for DescribeGroupsRequest {
                 false => Vec::new(),
             };
             let group = DescribedGroup { group_id, history, ..group };
-            call.grow(size(&group)).await;
+            call.grow_after(size(&group), || all.slow_down()).await;
             groups.push(group);
         }
         call.respond(DescribeGroupsResponse { groups, ..DescribeGroupsResponse::default() }).await
