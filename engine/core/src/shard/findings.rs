@@ -1,7 +1,5 @@
 //! Collects the findings of a shard's machines.
 
-use std::collections::BTreeSet;
-
 use crate::finding::{Finding, Findings, INTERNAL_TOPICS};
 use crate::io::context::Context;
 use crate::lifecycle::Lifecycle;
@@ -45,11 +43,12 @@ impl Shard {
 /// The first shard of a directory reports the pins that the directory cannot meet.
 fn check_pins(findings: &mut Findings, cx: &Context<'_>) {
     let (placement, directory) = (&cx.placement, cx.placement.directory_of(cx.shard));
-    if placement.shards_of(directory).next() != Some(cx.shard) {
+    let is_first = placement.shards_of(directory).next() == Some(cx.shard);
+    if !is_first || placement.image().pins().is_empty() {
         return;
     }
-    let cores = BTreeSet::from_iter(placement.shards_of(directory).map(|it| placement.core_of(it)));
-    let cores = Vec::from_iter(cores.iter().map(u16::to_string)).join(",");
+    let cores = placement.cores_of(directory);
+    let cores = Vec::from_iter(cores.iter().map(|core| core.to_string())).join(",");
     findings.add_all(placement.unmet_pins(directory).into_iter().map(|partition| {
         let problem = "the topic is not pinned in this partition's directory, because \
                        pinned.cores has none of that directory's cores";

@@ -51,11 +51,18 @@ impl Placement {
         free.max_by_key(|shard| weight(turn, *shard)).unwrap_or(default)
     }
 
+    /// The cores of a directory's shards.
+    #[must_use]
+    pub fn cores_of(&self, directory: DirectoryIndex) -> CoreSet {
+        self.shards_of(directory).map(|shard| self.core_of(shard)).collect()
+    }
+
     /// One partition in this directory of each topic that is pinned to none of its cores.
     #[must_use]
     pub fn unmet_pins(&self, directory: DirectoryIndex) -> Vec<TopicPartition> {
         let pins = self.image.pins().topics().take(SEARCHED);
-        let unmet = pins.filter(|(_, cores)| self.shards_on(directory, cores).next().is_none());
+        let own = self.cores_of(directory);
+        let unmet = pins.filter(|(_, cores)| !cores.meets(&own));
         let mut budget = 0..SEARCHED;
         let first_here = |(topic, _)| {
             let topic = self.image.topic_by_id(topic)?;
@@ -148,7 +155,8 @@ mod tests {
     #[test]
     fn a_pin_is_unmet_only_in_a_directory_that_has_a_replica() {
         // The pin, and each partition's directory; the reported partition of each directory.
-        let rows: [(&str, &[u8], [Option<u32>; 2]); 5] = [
+        type Row = (&'static str, &'static [u8], [Option<u32>; 2]);
+        let rows: [Row; 5] = [
             ("9", &[0, 0, 1], [Some(0), Some(2)]),
             ("2", &[0, 0, 1], [None, Some(2)]),
             ("2", &[0, 0], [None, None]),

@@ -37,9 +37,26 @@ impl CoreSet {
         self.0.get(usize::from(core / 64)).is_some_and(|word| (word >> (core % 64)) & 1 == 1)
     }
 
+    /// Whether the two sets have a core in common.
+    #[must_use]
+    pub fn meets(&self, other: &CoreSet) -> bool {
+        self.0.iter().zip(other.0).any(|(ours, theirs)| ours & theirs != 0)
+    }
+
     /// The cores, ascending.
     pub fn iter(&self) -> impl Iterator<Item = u16> {
         (0..CORES).filter(|core| self.contains(*core))
+    }
+}
+
+/// Leaves out the cores that no pin can name.
+impl FromIterator<u16> for CoreSet {
+    fn from_iter<I: IntoIterator<Item = u16>>(cores: I) -> CoreSet {
+        let mut set = CoreSet::default();
+        for core in cores.into_iter().filter(|core| *core < CORES) {
+            set.0[usize::from(core / 64)] |= 1 << (core % 64);
+        }
+        set
     }
 }
 
