@@ -1,4 +1,4 @@
-"""A few faults and scenarios on three clusters. The soak has each in each arrangement."""
+"""A few faults and scenarios on four clusters. The soak has each in each arrangement."""
 
 import pytest
 
@@ -10,13 +10,13 @@ from .stage import Stage
 
 CORELOG = staged("quick", "corelog", quick=True)
 SECURED = staged("quick", "combined", quick=True, security="SSL")
-# One JVM stands for the three arrangements with Java brokers: it leads, follows and coordinates
+# One JVM stands for `java-leads` and `java-under-corelog`: it leads, follows and coordinates
 # beside Corelog's brokers, and under Corelog's controllers.
 MIXED = staged("quick-mixed", quick=True, kinds=("corelog", "corelog", "java"),
                controller_kind=OWN, controllers=3)
 
 
-@CORELOG
+@staged("quick", "corelog", "corelog-leads", quick=True)
 def test_kill_leader(stage: Stage) -> None:
     inflict("kill", "leader", stage)
 
