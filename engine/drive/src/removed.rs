@@ -10,7 +10,7 @@ use corelog_core::id::{Instant, TopicPartition};
 /// their descriptors, since no later segment has such a name.
 const TELL_MS: u64 = 1_000;
 
-/// So many names do not wait, which bounds the step of their receiver.
+/// From so many names on they are sent at once, which keeps the step of their receiver short.
 const MOST_UNTOLD: usize = 1_000;
 
 /// A removed segment, or all segments of a removed partition.
