@@ -383,7 +383,7 @@ impl<S: Service> ShardLoop<S> {
     }
 
     /// Spins on the ring and the mailbox. Returns whether there is work. The kernel defers
-    /// completions and raises a flag for them, so only a completion costs a system call.
+    /// completions and raises a flag for them, so only a completion enters the ring.
     fn poll(&mut self, start: Instant) -> io::Result<bool> {
         let window_us = self.turn.idle_poll.window_us();
         if window_us == 0 {
@@ -398,7 +398,8 @@ impl<S: Service> ShardLoop<S> {
                 self.state.polled_us.update(|total| total + (now.0 - start_of_spin.0));
                 return Ok(has_work);
             }
-            std::hint::spin_loop();
+            // The kernel completes a durable write in a thread that may need this very core.
+            std::thread::yield_now();
         }
     }
 
