@@ -11,7 +11,7 @@ use crate::io::context::Context;
 use crate::io::message::{Answer, CallPart, Message, OwnerCall};
 use crate::io::request::{self, FetchPart, Fetched, is_urgent};
 use crate::limits::WAKES;
-use crate::log::{EpochEnd, Found, Isolation, Log, Oversize, Plan, ReadError, Want, Window};
+use crate::log::{EpochEnd, Found, Isolation, Log, Oversize, Piece, Plan, ReadError, Want, Window};
 use crate::partition::replica_read::Admitted;
 use crate::partition::{Interrupted, Partitions, Purpose};
 use crate::storage::{LogSlot, Storage};
@@ -166,6 +166,7 @@ impl Partitions {
             Plan::Ready(found) => {
                 let len = found.pieces.iter().map(|piece| piece.len()).sum();
                 self.storage.count_read(slot, len);
+                self.count_consumed(reader, &found);
                 let fetched = fetched(slot, None, found, &self.storage);
                 self.read_done(reader, fetched, cx);
                 len
@@ -194,6 +195,16 @@ impl Partitions {
                 self.await_index(slot, segment, Interrupted::Read(reader), cx);
                 reader.may_take()
             }
+        }
+    }
+
+    fn count_consumed(&mut self, reader: Reader, found: &Found) {
+        let slices = found.pieces.iter().filter_map(Piece::memory);
+        let bytes: u64 = slices.map(|slice| slice.len() as u64).sum();
+        let is_consumer =
+            |read: &ReadCall| !matches!(read.sender, request::Reader::Follower { .. });
+        if bytes > 0 && self.reads.get(&reader.call).is_some_and(is_consumer) {
+            self.storage.count_consumed(bytes);
         }
     }
 

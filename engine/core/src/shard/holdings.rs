@@ -131,4 +131,10 @@ impl Shard {
     pub fn slabs(&self) -> usize {
         self.partitions.storage().slabs()
     }
+
+    /// Bytes that consumers have read from the tails since the start. Followers do not count.
+    #[must_use]
+    pub fn consumed(&self) -> u64 {
+        self.partitions.storage().consumed()
+    }
 }

@@ -52,6 +52,16 @@ impl Storage {
         }
     }
 
+    /// A consumer has read so many bytes from a tail.
+    pub(crate) fn count_consumed(&mut self, bytes: u64) {
+        self.memory.count_consumed(bytes);
+    }
+
+    /// Bytes that consumers have read from the tails since the start.
+    pub(crate) fn consumed(&self) -> u64 {
+        self.memory.consumed()
+    }
+
     /// Counts work that would move with a log.
     pub(crate) fn count_work(&mut self, slot: LogSlot, weight: u64) {
         if let Some(stored) = self.logs.get_mut(&slot) {

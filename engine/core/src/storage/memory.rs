@@ -37,11 +37,21 @@ pub(crate) struct Memory {
     most_tail: u64,
     /// What the tail may take when the machine has memory enough.
     tail_limit: u64,
+    /// What it may take in any case. This only rises, with `unread`.
+    least_tail: u64,
+    /// Appended and not read by a consumer, if each byte has one reader.
+    unread: u64,
+    /// What consumers have read from the tails since the start.
+    consumed: u64,
     most_indexes: u64,
 }
 
 /// The part of its limit that the tail keeps when the machine is short of memory.
 const KEPT_OF_TAIL: u64 = 16;
+
+/// Bytes of read records that the tail may take before it has grown at its pace. The first touch
+/// of more memory would only slow down a load whose consumers keep up.
+const FIRST_TAIL: u64 = 32 << 20;
 
 /// Bytes of slabs that others may want back.
 const MUCH: usize = 64 << 20;
@@ -73,6 +83,9 @@ impl Memory {
             most_dirty: limits.dirty_bytes,
             most_tail: limits.tail_bytes,
             tail_limit: limits.tail_bytes,
+            least_tail: FIRST_TAIL.min(limits.tail_bytes / KEPT_OF_TAIL),
+            unread: 0,
+            consumed: 0,
             most_indexes: limits.index_bytes,
         }
     }
@@ -140,6 +153,20 @@ impl Memory {
             self.refused = 0;
         }
         self.slabs += slabs;
+        self.unread += bytes;
+        let wanted = (FIRST_TAIL + self.unread).min(self.tail_limit / KEPT_OF_TAIL);
+        self.least_tail = self.least_tail.max(wanted);
+        self.most_tail = self.most_tail.max(self.least_tail);
+    }
+
+    /// A consumer has read so many bytes from a tail.
+    pub(super) fn count_consumed(&mut self, bytes: u64) {
+        self.unread = self.unread.saturating_sub(bytes);
+        self.consumed += bytes;
+    }
+
+    pub(super) fn consumed(&self) -> u64 {
+        self.consumed
     }
 
     /// A batch waits for its log's last block, a copy, or the ISR.
@@ -210,7 +237,7 @@ impl Memory {
     /// So many bytes more may be taken for slabs, or are to be given back.
     pub(super) fn set_room(&mut self, room: i64) {
         let most = (self.slabs as u64).saturating_add_signed(room);
-        self.most_tail = most.clamp(self.tail_limit / KEPT_OF_TAIL, self.tail_limit);
+        self.most_tail = most.clamp(self.least_tail, self.tail_limit);
     }
 
     /// Whether it holds so much that it should hear of it when the machine is short of memory.
@@ -267,4 +294,26 @@ impl Memory {
 fn less(sum: u64, bytes: u64, class: &str) -> u64 {
     assert!(bytes <= sum, "{bytes} bytes are given back, and {class} has {sum}");
     sum - bytes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn without_room_a_tail_grows_only_for_unread_records() {
+        // MiB that are appended, and then read, in each of ten steps; those that the tail may take.
+        for (appended, read, expected) in [(4, 4, 36), (4, 9, 36), (4, 2, 54), (20, 0, 100)] {
+            let limits = ShardLimits { tail_bytes: 1_600 << 20, ..ShardLimits::small() };
+            let mut memory = Memory::new(&limits);
+            memory.set_room(0);
+            for _ in 0..10 {
+                memory.appended(Share::Leaders, appended << 20, 0);
+                memory.count_consumed(read << 20);
+            }
+            assert_eq!(memory.most_tail >> 20, expected, "{appended} appended, {read} read");
+            memory.set_room(i64::MIN);
+            assert_eq!(memory.most_tail >> 20, expected, "memory is short");
+        }
+    }
 }

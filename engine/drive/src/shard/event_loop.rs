@@ -37,6 +37,7 @@ use crate::shard::shutdown::{
 use crate::shard::state::ShardState;
 use crate::shard::stop::{Stop, Urgency};
 use crate::threads::abort::note_event;
+use crate::threads::tail_growth::TailUse;
 
 /// Mailbox messages taken by one turn.
 const MAX_MESSAGES: usize = 4096;
@@ -77,6 +78,8 @@ pub(crate) struct Turn {
     waiting: VecDeque<Event>,
     /// Whether one of them is a tick.
     ticks: bool,
+    /// When the core wants the next tick. Only a turn changes that, and asking takes long.
+    tick_at: Option<Instant>,
     /// Connections from other shards. Their tasks start once the ring is not borrowed.
     arrivals: Vec<Box<dyn Any + Send>>,
     effects: Effects,
@@ -93,6 +96,7 @@ impl Turn {
             events: Vec::new(),
             waiting: VecDeque::new(),
             ticks: false,
+            tick_at: None,
             arrivals: Vec::new(),
             effects: Effects::default(),
             phase: ShutdownPhase::Running,
@@ -109,7 +113,7 @@ impl<S: Service> ShardLoop<S> {
     /// # Errors
     /// As [`run`](Self::run).
     pub(crate) async fn register(&mut self) -> io::Result<()> {
-        self.effect_handler.helpers.files.measure(self.shard.slabs() as u64);
+        self.effect_handler.helpers.files.measure(self.tail_use());
         let now = self.clock.now();
         self.shard.start(now, &mut self.turn.effects);
         if let Some(recorder) = &mut self.recorder {
@@ -184,7 +188,7 @@ impl<S: Service> ShardLoop<S> {
     fn collect_events(&mut self, now: Now) -> io::Result<()> {
         self.stall_detector.start_step();
         let takes_requests = self.takes_requests();
-        let Turn { events, waiting, ticks, arrivals, .. } = &mut self.turn;
+        let Turn { events, waiting, ticks, tick_at, arrivals, .. } = &mut self.turn;
         let mut ring = self.ring.borrow_mut();
         ring.complete(events);
         for _ in 0..MAX_MESSAGES {
@@ -225,7 +229,7 @@ impl<S: Service> ShardLoop<S> {
             self.state.take_events(events);
         }
         self.timers.wake(now.instant);
-        let due = self.shard.next_deadline().is_some_and(|deadline| deadline <= now.instant);
+        let due = tick_at.is_some_and(|deadline| deadline <= now.instant);
         if due && !*ticks {
             *ticks = true;
             events.push(Event::Tick);
@@ -265,8 +269,11 @@ impl<S: Service> ShardLoop<S> {
         Ok(())
     }
 
+    /// Follows every call that changes the core.
     fn perform(&mut self) -> io::Result<()> {
-        self.effect_handler.perform(&mut self.turn.effects)
+        self.effect_handler.perform(&mut self.turn.effects)?;
+        self.turn.tick_at = self.shard.next_deadline();
+        Ok(())
     }
 
     fn wants_measures(&self) -> bool {
@@ -283,8 +290,12 @@ impl<S: Service> ShardLoop<S> {
         if now.ms_since(self.turn.measured) >= MEASURE_MS {
             self.turn.measured = now;
             self.state.free_images();
-            self.effect_handler.helpers.files.measure(self.shard.slabs() as u64);
+            self.effect_handler.helpers.files.measure(self.tail_use());
         }
+    }
+
+    fn tail_use(&self) -> TailUse {
+        TailUse { slabs: self.shard.slabs() as u64, consumed: self.shard.consumed() }
     }
 
     fn view(&self, now: Instant) -> ShutdownView {
@@ -434,7 +445,7 @@ impl<S: Service> ShardLoop<S> {
         let measure = self.wants_measures().then_some(again);
         let phase = self.turn.phase.deadline();
         let removals = self.effect_handler.untold.borrow().next_deadline();
-        let deadlines = [self.shard.next_deadline(), phase, measure, removals, self.timers.next()];
+        let deadlines = [self.turn.tick_at, phase, measure, removals, self.timers.next()];
         deadlines.into_iter().flatten().min()
     }
 }

@@ -47,7 +47,7 @@ use crate::storage::sweep::Sweeper;
 use crate::storage::unsynced::UnsyncedFiles;
 use crate::threads::bulk::BulkThread;
 use crate::threads::pool::Queue;
-use crate::threads::tail_growth::TailGrowth;
+use crate::threads::tail_growth::{TailGrowth, TailUse};
 
 /// Only an earlier process can hold a lock on our files, and not for long.
 const LOCK_PATIENCE: Patience = Patience { tries: 50, pause: Duration::from_millis(20) };
@@ -126,11 +126,11 @@ impl FilesThread {
         self.allocations.push(move || shared.allocator.run());
     }
 
-    /// Asks how much disk and memory are free. Called by the shard, with the bytes of its slabs.
-    pub(crate) fn measure(&self, slabs: u64) {
+    /// Asks how much disk and memory are free. Called by the shard.
+    pub(crate) fn measure(&self, tail: TailUse) {
         let reserve = Reserve::of_this_thread().expect("a shard has a pool");
         self.send(move |worker| {
-            worker.measure(&reserve, slabs);
+            worker.measure(&reserve, tail);
             None
         });
     }
@@ -193,7 +193,7 @@ struct FilesWorker {
 }
 
 impl FilesWorker {
-    fn measure(&mut self, reserve: &Reserve, slabs: u64) {
+    fn measure(&mut self, reserve: &Reserve, tail: TailUse) {
         self.truncations.run(&self.setup.layout);
         self.detached.free_unread(&self.setup.sweeper);
         let free = file::free_bytes(&self.root);
@@ -215,7 +215,7 @@ impl FilesWorker {
             give_back_freed_slabs(available < 2 * kept_free);
             let spare = available.cast_signed() - kept_free.cast_signed();
             let each = spare / i64::from(self.setup.shards);
-            let growth = self.growth.measure(reserve, slabs, self.setup.tail_bytes, each);
+            let growth = self.growth.measure(reserve, tail, self.setup.tail_bytes, each);
             self.setup.mailbox.send(MailboxMessage::MemoryFree(growth));
         }
     }
