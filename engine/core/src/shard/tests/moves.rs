@@ -15,7 +15,10 @@ const DIRECTORIES: [DirectoryId; 2] = [DirectoryId([3; 16]), DirectoryId([4; 16]
 /// A topic whose partitions are spread unevenly, so their shards do not follow from their indexes.
 fn topic(name: &str, id: TopicId) -> Vec<Record> {
     let state = |index: u32| {
-        let broker = Broker { id: BrokerId(1), directory: DIRECTORIES[usize::from(index % 3 > 0)] };
+        let broker = Broker {
+            id: BrokerId(1),
+            directory: DIRECTORIES[usize::from(!index.is_multiple_of(3))],
+        };
         Record::Partition(first_state(broker, id, PartitionIndex(index)))
     };
     let topic = Record::Topic { name: name.into(), id };
