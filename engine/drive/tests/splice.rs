@@ -46,7 +46,14 @@ fn make_cold_file(dir: &TestDir) -> (TopicPartition, Vec<u8>) {
     let made = make_file(dir);
     let file = fs::File::open(segment(dir, made.0)).expect("a file");
     file.sync_all().expect("on the disk");
-    rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed).expect("out of memory");
+    // The kernel passes over pages that it is working on.
+    let is_evicted = |_| {
+        pagecache::evict(&file).expect("evicted");
+        let is_held = pagecache::holds_any(&file, 0..LEN as u64).expect("the kernel tells");
+        std::thread::sleep(std::time::Duration::from_millis(if is_held { 10 } else { 0 }));
+        !is_held
+    };
+    assert!((0..3_000).any(is_evicted), "the file stays in the page cache");
     made
 }
 
@@ -332,7 +339,9 @@ fn without_direct_io_or_on_a_tmpfs_a_socket_holds_no_page_of_the_file() {
 
 fn overwrite_a_response(dir: &TestDir, direct_io: DirectIo) {
     let broker = Broker::start(Settings { direct_io, ..settings(dir.path(), 1) });
-    let (partition, bytes) = make_cold_file(dir);
+    let (partition, bytes) = make_file(dir);
+    let written = fs::File::open(segment(dir, partition)).expect("a file");
+    written.sync_all().and_then(|()| pagecache::evict(&written)).expect("evicted, or on a tmpfs");
     let mut client = Client::connect(broker.address());
     for (at, len) in [(4095, 2), (12_345, 3 << 20), (LEN - 10, 10)] {
         let sent = client.ask(&file_body(partition, 0, at as u64, len as u64)).expect("sent");

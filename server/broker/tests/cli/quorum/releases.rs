@@ -36,6 +36,8 @@ fn the_cluster_of_each_release_opens_whole_and_keeps_its_level() {
         let cluster = Cluster { root: Directory(fixture.data.0.clone()), host: HOST.to_owned() };
         let settings =
             releases::SETTINGS.join("\n") + "\n" + release_services::registry_setting(&fixture);
+        // A change of leader between a job and its acknowledgement would deliver the job again.
+        let settings = settings + "\nauto.leader.rebalance.enable=false";
         cluster.configure_three(&format!("{}\n{AUTHORIZER}\n{settings}", cluster.voters(3)));
         // A voter that could not read its directory would get a new identity.
         let identity =
