@@ -19,6 +19,7 @@ use corelog_core::io::effect::Effects;
 use corelog_core::io::event::{Event, Outcome};
 use corelog_core::shard::Shard;
 use corelog_core::shard::registration::Standing;
+use corelog_os::process::thread_cpu_time;
 
 use crate::clock::Clock;
 use crate::connection::accept::Acceptor;
@@ -401,12 +402,14 @@ impl<S: Service> ShardLoop<S> {
             return Ok(false);
         }
         self.ring.borrow_mut().flush()?;
-        let (start_of_spin, deadline) = (self.clock.instant(), self.next_deadline());
+        let (used_before, deadline) = (thread_cpu_time(), self.next_deadline());
         loop {
             let now = self.clock.instant();
             let has_work = self.has_work(now) || deadline.is_some_and(|due| due <= now);
             if has_work || now.0 - start.0 >= window_us {
-                self.state.polled_us.update(|total| total + (now.0 - start_of_spin.0));
+                // Not the clock's time, in which other threads may have had the core.
+                let used = thread_cpu_time().saturating_sub(used_before);
+                self.state.polled_us.update(|total| total + used.as_micros() as u64);
                 return Ok(has_work);
             }
             // The kernel completes a durable write in a thread that may need this very core.

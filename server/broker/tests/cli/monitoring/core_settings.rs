@@ -88,7 +88,9 @@ fn a_table_sets_memory_directory_listeners_helpers_and_polling() {
         ("corelog_connections_accepted_total{shard='1'}", 10.0),
         ("corelog_shard_poll_seconds_total{shard='0'}", 0.0),
     ]);
-    assert!(scraped.value("corelog_shard_poll_seconds_total{shard='1'}") > 0.0);
+    let polled = scraped.value("corelog_shard_poll_seconds_total{shard='1'}");
+    let used = scraped.value("corelog_shard_cpu_seconds_total{shard='1'}");
+    assert!(polled > 0.0 && polled <= used, "it has polled for {polled} of {used} s");
     let limits = |shard: u16| {
         let start = format!("corelog_memory_limit_bytes{{shard=\"{shard}\"");
         let lines = scraped.0.lines().filter(|line| line.starts_with(&start));
