@@ -10,9 +10,9 @@ from .stage import Stage
 
 CORELOG = staged("quick", "corelog", quick=True)
 SECURED = staged("quick", "combined", quick=True, security="SSL")
-# One JVM stands for `java-leads` and `java-under-corelog`: it leads, follows and coordinates
-# beside Corelog's brokers, and under Corelog's controllers.
-MIXED = staged("quick-mixed", quick=True, kinds=("corelog", "corelog", "java"),
+# One JVM stands for `java-leads` and `java-under-corelog`: it leads and follows, while
+# Corelog's brokers coordinate its transactions, and Corelog's controllers govern it.
+MIXED = staged("quick-mixed", quick=True, kinds=("java", "corelog", "corelog"),
                controller_kind=OWN, controllers=3)
 
 
