@@ -2,7 +2,7 @@
 
 import contextlib
 import json
-from pathlib import Path
+import os
 from urllib.request import ProxyHandler, build_opener
 
 from confluent_kafka import ShareConsumer, TopicPartition
@@ -146,5 +146,6 @@ def test_removal(stage: Stage) -> None:
     history.offload()
     history.check()
     stage.admin.delete("gone")
-    until(lambda: require(not any(map(Path.is_file, history.folder.parent.rglob("*"))),
+    # Unlike `rglob`, `walk` passes over a directory that is removed meanwhile.
+    until(lambda: require(not any(files for _, _, files in os.walk(history.folder.parent)),
                           f"{history.folder.parent} has files"))
