@@ -68,7 +68,11 @@ class History:
         return self.stage.cluster.broker(1).data / "remote" / topic_id(self.stage, self.topic) / "0"
 
     def objects(self) -> list[Path]:
-        return sorted(self.folder.glob("*.log"))
+        """The broker may remove the folder at any moment."""
+        try:
+            return sorted(self.folder.glob("*.log"))
+        except FileNotFoundError:
+            return []
 
     def producer(self, settings: dict[str, object]) -> Producer:
         return Producer(client_settings(self.stage.cluster, self.topic) | settings | {
