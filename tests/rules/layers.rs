@@ -21,7 +21,10 @@ const LAYERS: &[(&str, &[&str])] = &[
             "id",
         ],
     ),
-    ("engine/metadata/src/", &["settings", "balance", "placement", "mirror", "metadata", "acl"]),
+    (
+        "engine/metadata/src/",
+        &["autopilot", "settings", "balance", "placement", "mirror", "metadata", "acl"],
+    ),
     ("engine/coordinator/src/", &["transaction", "group", "share"]),
     (
         "engine/core/src/",

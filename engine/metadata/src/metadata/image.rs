@@ -5,6 +5,7 @@ mod acls;
 mod brokers;
 mod error;
 mod kept;
+mod moves;
 mod other;
 mod partitions;
 mod pins;
@@ -30,6 +31,8 @@ pub use acls::acl_record;
 pub use brokers::{Address, Features, RegisteredBroker, RegisteredController};
 pub use error::{LoadError, LoadFault, ReplayError};
 use kept::Kept;
+use moves::Moves;
+pub use moves::{LastMove, Reason};
 pub use pins::{CoreSet, PINNED_CORES, Pins};
 pub use quotas::{ClientQuotas, Quotas};
 pub(super) use records::History;
@@ -88,6 +91,7 @@ pub struct Image {
     client_metrics: Arc<BTreeMap<String, Configs>>,
     quotas: ClientQuotas,
     pins: Pins,
+    moves: Moves,
     partitions: u64,
     directories: Arc<BTreeMap<DirectoryId, u64>>,
     loads: ReplicaLoads,
@@ -381,6 +385,7 @@ impl Image {
                 set_config(all.entry(record.resource_name.clone()).or_default(), record);
                 all.retain(|_, configs| !configs.is_empty());
             }
+            ConfigResource::Other(_) if self.moves.replay(record) => return,
             ConfigResource::Other(_) => {}
         }
         self.kept.set_config(record);
@@ -424,6 +429,7 @@ impl Image {
         self.ids.remove(|(other, _)| other.cmp(&topic.name));
         self.collidable.remove(collidable_place(&topic.name));
         self.pins.set(id, None);
+        self.moves.remove_topic(id);
         self.partitions -= u64::from(topic.partitions);
         topic.partitions_from(0).for_each(|one| self.reassign(topic.directory(one.index), None));
         topic.partitions_from(0).for_each(|one| self.loads.assign(&topic, one.index, &[]));

@@ -19,6 +19,8 @@ use super::observers::Observers;
 use super::pipeline::Pipeline;
 use super::sessions::{Sessions, tick_ms};
 use super::tasks::{Task, Tasks, drain_interval_ms};
+use crate::autopilot::history::History;
+use crate::autopilot::report::Reports;
 use crate::id::{CallId, Instant, LeaderEpoch, Offset};
 use crate::io::peer::PeerError;
 use crate::metadata::Image;
@@ -73,6 +75,8 @@ pub(super) struct Leadership {
     tasks: Tasks,
     comparisons: Comparisons,
     fitness: FitnessTracker,
+    reports: Reports,
+    history: History,
     observers: Observers,
     voter_change: Option<Change>,
     quiet_until: BTreeMap<Condition, Instant>,
@@ -98,6 +102,8 @@ impl Leadership {
             tasks: Tasks::default(),
             comparisons: Comparisons::default(),
             fitness: FitnessTracker::default(),
+            reports: Reports::default(),
+            history: History::default(),
             observers: Observers::default(),
             voter_change: None,
             quiet_until: BTreeMap::new(),

@@ -47,6 +47,7 @@ impl Image {
         features
             .chain(self.kept.records())
             .chain(self.topics().flat_map(|topic| topic.records()))
+            .chain(self.moves.records())
             .chain(quotas)
             .chain((next.0 > 0).then_some(producer_ids))
     }
