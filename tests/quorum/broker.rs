@@ -117,6 +117,7 @@ async fn send_heartbeats(host: Host) {
                     wants_shutdown: false,
                     log_ends: Vec::new(),
                     fitness: Default::default(),
+                    report: None,
                     offline_directories: Vec::new(),
                     cordoned_directories: None,
                 };

@@ -240,6 +240,7 @@ impl Driver {
             wants_shutdown: false,
             log_ends: Vec::new(),
             fitness: Default::default(),
+            report: None,
             offline_directories: Vec::new(),
             cordoned_directories: Some(Vec::new()),
         };

@@ -2,4 +2,5 @@
 
 mod files;
 mod indexes;
+mod reports;
 mod steps;

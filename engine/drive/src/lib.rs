@@ -57,7 +57,7 @@ pub use shard::handle::{PendingReply, ShardHandle};
 pub use shard::stop::Stop;
 pub use shard::usage::{Crossings, MemoryUsage, Usage};
 pub use storage::directory::needs_buffering;
-pub use storage::file_system::{sync_directory, sync_new_directory};
+pub use storage::file_system::{file_system_id, sync_directory, sync_new_directory};
 pub use storage::format::{Formatted, format, replace_metadata_directory};
 pub use storage::identity::{Identity, LogDirectory, random_id};
 pub use storage::kept::{find_kept, kept_by_topic, kept_sets};

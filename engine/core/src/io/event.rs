@@ -12,6 +12,7 @@ pub use crate::io::failure::Failure;
 use crate::io::job::Finished;
 use crate::io::message::Message;
 use crate::io::peer::{PeerFailure, PeerResponse};
+use crate::io::report::FileSystem;
 use crate::io::request::Request;
 use crate::log::spares::SpareOffer;
 use crate::log::{LogConfig, LogImage, ManifestEntry};
@@ -41,6 +42,8 @@ pub enum Event {
     Stored(EffectId, StoreResult),
     /// Bytes that ordinary users of the file system may still take. At boot and about every second.
     DiskFree(u64),
+    /// Follows that. A broker makes no reports to the autopilot before it knows this.
+    FileSystem(FileSystem),
     /// Bytes of memory that the shard may take for slabs beside those that it has; if negative, it
     /// is to give back so many.
     MemoryFree(i64),

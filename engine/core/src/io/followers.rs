@@ -3,6 +3,7 @@
 use crate::finding::Findings;
 use crate::id::{DirectoryIndex, Offset};
 use crate::io::disk::Intake;
+use crate::io::report::AutopilotFacts;
 use crate::io::share::ShareCounts;
 use crate::metadata::image::Address;
 
@@ -23,6 +24,8 @@ pub struct ClusterFacts {
     pub controller: Option<Address>,
     /// The offset of the last metadata record that every shard has applied; likewise.
     pub metadata_offset: Option<Offset>,
+    /// Only from shard 0, also on a single node.
+    pub autopilot: Option<AutopilotFacts>,
 }
 
 /// The followers of one shard. Counters start with the process.

@@ -18,6 +18,7 @@ use crate::io::lifecycle::LifecycleMessage;
 use crate::io::loan::{FromLender, ToLender};
 use crate::io::moving::MoveStep;
 use crate::io::peer::{CommittedIsr, Envelope, IsrChange, PeerError, PeerFailure};
+use crate::io::report::ReportMessage;
 use crate::io::request::{
     Append, AppendError, Appended, Deletion, Described, FetchPart, Fetched, FoundOffset, GroupCall,
     Lookup, MetadataError, Move, Reader, TransactionCall,
@@ -85,6 +86,8 @@ pub enum Message {
     Gate(GateMessage),
     /// About the loads of the shards.
     Balance(BalanceMessage),
+    /// About the broker's report to the autopilot.
+    Report(ReportMessage),
     /// About the key buffer and the rates of compaction and moves (to shard 0).
     ToLender(ToLender),
     /// The same from shard 0.

@@ -28,6 +28,7 @@ pub mod packing;
 pub mod peer;
 pub mod precondition;
 pub mod remote;
+pub mod report;
 pub mod request;
 pub mod role;
 pub mod setup;

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::autopilot::report::Report;
 use crate::file::SnapshotId;
 use crate::id::{BrokerEpoch, EffectId, LeaderEpoch, Offset, ProducerId, TopicPartition};
 use crate::io::dead_letters::RemoteAppend;
@@ -356,6 +357,8 @@ pub struct Heartbeat {
     pub log_ends: Vec<LogEnd>,
     /// The leaderships that it declines, and the brokers that it cannot reach.
     pub fitness: Fitness,
+    /// Its latest report, unless this controller has that already.
+    pub report: Option<Arc<Report>>,
     /// Its failed directories.
     pub offline_directories: Vec<DirectoryId>,
     /// Its cordoned directories; `None` until it has caught up.

@@ -51,6 +51,8 @@ pub(super) struct View<'a> {
     /// Whether the controller knows the directories of the replicas that the broker had at first.
     pub(super) is_placed: bool,
     pub(super) log_ends: &'a [LogEnd],
+    /// Whether a report waits for a heartbeat.
+    pub(super) has_report: bool,
     pub(super) failed: &'a [DirectoryId],
     pub(super) cordoned: &'a [DirectoryId],
 }

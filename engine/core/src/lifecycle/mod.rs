@@ -7,6 +7,7 @@
 //! - `links`: the brokers that this one cannot fetch from
 //! - `directories`: the directory of each replica; `survey`: one pass over all replicas
 //! - `log_ends`: the reports by which the controller elects where no replica has stayed in sync
+//! - `report`: the loads and disks, for the autopilot
 
 mod admission;
 mod backups;
@@ -16,6 +17,7 @@ mod leaving;
 mod links;
 mod log_ends;
 mod membership;
+mod report;
 mod survey;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -26,6 +28,7 @@ use std::collections::BTreeSet;
 use std::mem;
 use std::sync::Arc;
 
+use crate::autopilot::report::Report;
 use crate::finding::Finding;
 use crate::id::{CallId, EffectId, Instant, ShardId, Ticket, TopicPartition};
 use crate::io::context::Context;
@@ -51,6 +54,7 @@ use health::ShardHealth;
 use links::Links;
 use log_ends::LogEnds;
 use membership::{Membership, View};
+use report::Outgoing;
 
 pub(crate) use log_ends::find_log_ends;
 pub(crate) use watch::Watch;
@@ -119,6 +123,7 @@ pub(crate) struct Lifecycle {
     has_backups: bool,
     directories: Directories,
     log_ends: LogEnds,
+    report: Outgoing,
     request: Option<EffectId>,
     write: Option<EffectId>,
     call: Option<CallId>,
@@ -150,6 +155,7 @@ impl Lifecycle {
             has_backups: setup.limits.remote.is_some_and(|it| it.backup_interval_ms.is_some()),
             directories: Directories::new(membership, lost, min_isr, recovered),
             log_ends: LogEnds::default(),
+            report: Outgoing::default(),
             request: None,
             write: None,
             call: None,
@@ -225,6 +231,7 @@ impl Lifecycle {
         (self.request, self.step.now) = (None, now);
         if let Ok(PeerResponse::Heartbeat(reply)) = &result {
             self.log_ends.on_reply(reply.activation);
+            self.report.on_reply(reply.activation);
         }
         self.membership.on_response(result, &mut self.step);
     }
@@ -245,6 +252,17 @@ impl Lifecycle {
 
     pub(crate) fn on_log_ends(&mut self, found: Vec<LogEnd>, now: Instant) {
         self.log_ends.on_found(found, now);
+        self.step.wake_at(now);
+    }
+
+    /// A heartbeat takes it to the controller at once.
+    pub(crate) fn send_report(
+        &mut self,
+        report: Arc<Report>,
+        current_until: Instant,
+        now: Instant,
+    ) {
+        self.report.replace(report, current_until);
         self.step.wake_at(now);
     }
 
@@ -343,6 +361,7 @@ impl Lifecycle {
             is_unfit: health.advance(has_failed, is_dispensable, step).is_some(),
             is_placed: directories.is_placed(),
             log_ends: self.log_ends.unsent(),
+            has_report: self.report.is_due(step.now),
             failed: directories.failed(),
             cordoned: directories.cordoned(),
         };
@@ -351,6 +370,7 @@ impl Lifecycle {
         if membership.is_announced() != was_announced {
             directories.start_over();
             self.log_ends.start_over();
+            self.report.start_over();
         }
     }
 
@@ -363,6 +383,7 @@ impl Lifecycle {
             Action::Send(to, timeout_ms, mut request) => {
                 if let PeerRequest::Heartbeat(heartbeat) = &mut request {
                     heartbeat.fitness = self.fitness(cx);
+                    heartbeat.report = self.report.send(cx.now.instant);
                     self.log_ends.on_sent(&heartbeat.log_ends);
                 }
                 self.request = Some(cx.send_to_peer(Channel::Heartbeat, to, timeout_ms, request));

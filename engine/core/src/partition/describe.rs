@@ -1,5 +1,7 @@
 //! As owner: describing logs and their producers.
 
+use crate::autopilot::gauge::Span;
+use crate::autopilot::report::Disk;
 use crate::id::TopicPartition;
 use crate::io::context::Context;
 use crate::io::message::{Answer, Message, OwnerCall};
@@ -8,6 +10,7 @@ use crate::io::request::{Described, Reply};
 use crate::log::Log;
 use crate::partition::Partitions;
 use crate::replica::{ReplicaCounts, Role};
+use crate::storage::LogSlot;
 
 impl Partitions {
     /// The next logs of this shard, for metrics.
@@ -21,6 +24,26 @@ impl Partitions {
                 (partition.replica.role(), partition.replica.counts(&view))
             })
         })
+    }
+
+    /// See [`Storage::measure`](crate::storage::Storage::measure). A replica that a move adds does
+    /// not count as a follower.
+    pub(crate) fn measure(
+        &mut self,
+        piece: (LogSlot, usize),
+        span: Span,
+        disk: &mut Disk,
+    ) -> Option<LogSlot> {
+        let (all, placement) = (&self.all, &self.placement);
+        let followers = |slot, partition: TopicPartition| {
+            if !placement.is_clustered() {
+                return Some(0);
+            }
+            all.get(&slot).filter(|it| it.replica.leads())?;
+            let state = placement.image().partition(partition)?;
+            Some(state.replicas.len().saturating_sub(state.adding.len() + 1) as u16)
+        };
+        self.storage.measure(piece, span, followers, disk)
     }
 
     pub(crate) fn describe_call(

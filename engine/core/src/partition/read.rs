@@ -165,8 +165,7 @@ impl Partitions {
         match plan {
             Plan::Ready(found) => {
                 let len = found.pieces.iter().map(|piece| piece.len()).sum();
-                self.storage.count_read(slot, len);
-                self.count_consumed(reader, &found);
+                self.count_read(slot, reader, &found, len);
                 let fetched = fetched(slot, None, found, &self.storage);
                 self.read_done(reader, fetched, cx);
                 len
@@ -198,12 +197,14 @@ impl Partitions {
         }
     }
 
-    fn count_consumed(&mut self, reader: Reader, found: &Found) {
-        let slices = found.pieces.iter().filter_map(Piece::memory);
-        let bytes: u64 = slices.map(|slice| slice.len() as u64).sum();
+    fn count_read(&mut self, slot: LogSlot, reader: Reader, found: &Found, len: u64) {
         let is_consumer =
             |read: &ReadCall| !matches!(read.sender, request::Reader::Follower { .. });
-        if bytes > 0 && self.reads.get(&reader.call).is_some_and(is_consumer) {
+        let is_consumer = len > 0 && self.reads.get(&reader.call).is_some_and(is_consumer);
+        self.storage.count_read(slot, len, is_consumer);
+        let slices = found.pieces.iter().filter_map(Piece::memory);
+        let bytes: u64 = slices.map(|slice| slice.len() as u64).sum();
+        if bytes > 0 && is_consumer {
             self.storage.count_consumed(bytes);
         }
     }

@@ -207,7 +207,7 @@ impl Partitions {
             // As in Kafka, remote records do not wait for `fetch.min.bytes`.
             Ok(Found { pieces, aborted }) => {
                 let found = Fetched { pieces, aborted, is_urgent: true, ..empty };
-                self.storage.count_read(slot, found.len());
+                self.storage.count_read(slot, found.len(), true);
                 Ok(Some(found))
             }
             Err(Miss::Pending) => {

@@ -79,6 +79,7 @@ impl Shard {
         self.transactions.end_timers();
         self.verifier.stop();
         self.sealer.stop();
+        self.reporter.stop();
         self.tierer.stop();
         self.delivery.stop(cx);
         self.persister.stop(cx);

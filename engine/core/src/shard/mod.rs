@@ -23,6 +23,7 @@ pub mod observer;
 mod peers;
 mod pressure;
 pub mod registration;
+mod reporter;
 mod roles;
 mod takeover;
 #[cfg(test)]
@@ -61,6 +62,7 @@ use crate::shard::disk_reports::DiskReports;
 use crate::shard::handover::Handovers;
 use crate::shard::pressure::FullShards;
 use crate::shard::registration::Registering;
+use crate::shard::reporter::Reporter;
 use crate::shard::takeover::Takeovers;
 use crate::share::state::StateCoordinator;
 use crate::tiering::Tierer;
@@ -104,6 +106,7 @@ pub struct Shard {
     gates: Gates,
     registering: Registering,
     disk_reports: DiskReports,
+    reporter: Reporter,
     full_shards: FullShards,
     names: Names,
     /// What the shard's machines say to each other. Empty between steps.
@@ -162,6 +165,7 @@ impl Shard {
             gates: Gates::default(),
             registering: Registering::new(setup.is_fenced, setup.registration),
             disk_reports,
+            reporter: Reporter::default(),
             full_shards: FullShards::new(shards),
             names: Names::default(),
             own: VecDeque::new(),
@@ -225,6 +229,7 @@ impl Shard {
             // Its machine waits no more.
             Event::Stored(..) => {}
             Event::DiskFree(bytes) => shard.partitions.storage_mut().on_disk_free(bytes, cx),
+            Event::FileSystem(found) => shard.reporter.on_file_system(found, cx),
             Event::MemoryFree(bytes) => shard.partitions.storage_mut().on_memory_free(bytes),
             Event::Usage(usage) => balance::report(*usage, &mut shard.partitions, cx),
             Event::Spare(offer) => {
@@ -259,6 +264,7 @@ impl Shard {
             shard.scrubber.end_of_turn(shard.partitions.storage_mut(), cx);
             shard.full_shards.end_of_turn(shard.partitions.storage(), cx);
             shard.disk_reports.end_of_turn(shard.partitions.storage(), cx);
+            shard.reporter.follow_settings(cx);
         });
         self.tierer.end_of_turn(&self.partitions, now.instant);
         self.end_handover_turn(now, effects);

@@ -46,6 +46,7 @@ impl Shard {
             dead_letters: self.dead_letters.written(),
             findings: self.findings(cx),
             followers: self.followers(),
+            autopilot: self.reporter.facts(cx),
             metadata_offset: observer.as_ref().map(|status| status.offset),
             controller: observer.and_then(|status| status.controller),
         };

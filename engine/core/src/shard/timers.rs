@@ -33,6 +33,7 @@ impl Shard {
             self.registering.next_deadline(),
             self.controller.as_ref().and_then(ActiveController::next_deadline),
             self.disk_reports.next_deadline(),
+            self.reporter.next_deadline(),
             self.lanes.next_deadline(),
             self.observer.as_ref().and_then(Observer::next_deadline),
             self.channel.as_ref().and_then(ControllerChannel::next_deadline),
@@ -64,5 +65,6 @@ impl Shard {
             controller.snapshot_if_due(&mut self.partitions, cx);
         }
         self.disk_reports.tell_operator(self.partitions.storage(), cx);
+        self.tick_reporter(cx);
     }
 }

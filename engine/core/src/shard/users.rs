@@ -1,6 +1,7 @@
 //! The machines of a shard that use a log: when they let it go to another shard, and the state that
 //! they send along.
 
+use crate::autopilot::gauge::Gauge;
 use crate::coordinate::{Coordinators, HandedCoordinator, Verifier};
 use crate::delivery::Delivery;
 use crate::group::GroupCoordinator;
@@ -30,6 +31,7 @@ pub(super) struct Users<'a> {
 #[derive(Debug)]
 struct States {
     leader: Replica,
+    gauge: Gauge,
     groups: Option<HandedCoordinator<GroupCoordinator>>,
     transactions: Option<HandedCoordinator<TransactionCoordinator>>,
     share_states: Option<HandedCoordinator<StateCoordinator>>,
@@ -60,6 +62,7 @@ impl Users<'_> {
         self.delivery.hand_over(partition, to, cx);
         Baggage::pack(States {
             leader: partitions.take_leader(slot),
+            gauge: *partitions.storage_mut().gauge_mut(slot),
             groups: self.groups.hand_over(slot),
             transactions: self.transactions.hand_over(slot),
             share_states: self.share_states.hand_over(slot),
@@ -70,7 +73,8 @@ impl Users<'_> {
 impl Shard {
     /// Serves the log that the storage has received, with the state that has come with it.
     pub(super) fn unpack(&mut self, slot: LogSlot, baggage: Baggage, cx: &Context<'_>) {
-        let States { leader, groups, transactions, share_states } = baggage.unpack();
+        let States { leader, gauge, groups, transactions, share_states } = baggage.unpack();
+        *self.partitions.storage_mut().gauge_mut(slot) = gauge;
         self.partitions.serve_received(slot, leader);
         self.groups.receive(slot, groups, cx);
         self.transactions.receive(slot, transactions, cx);

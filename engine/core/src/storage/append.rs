@@ -367,6 +367,10 @@ impl Storage {
         self.memory.appended(stored.share, append.batch.len() as u64, grown);
         self.turnover.note(slot, log);
         stored.traffic.count_append(append.batch.len() as u64);
+        match stored.share {
+            Share::CatchUp => stored.gauge.count_catch_up(),
+            Share::Leaders | Share::InSync => stored.gauge.count_append(append.batch.len() as u64),
+        }
         self.meter.count(&mut stored.mark, slot, (), append_weight(append.batch.len() as u64));
         self.has_more(slot, cx.now);
         let throttle_ms = self.cleaner.appended(slot, append, cx);

@@ -1,5 +1,7 @@
 //! A log with what its shard knows of it, for whoever asks.
 
+use crate::autopilot::gauge::{Gauge, Span};
+use crate::autopilot::report::{Disk, Figures};
 use crate::id::{Now, TopicPartition};
 use crate::io::event::Health;
 use crate::io::request::{Described, Reply, Surveyed};
@@ -44,9 +46,40 @@ impl Storage {
         Reply::Survey(logs, rest.next().map(|(slot, _)| slot.0))
     }
 
-    /// Counts a read of so many bytes for the survey and the balancer.
-    pub(crate) fn count_read(&mut self, slot: LogSlot, bytes: u64) {
+    /// Ends the autopilot's round for so many logs from a slot on, and adds them to `disk`.
+    /// `followers` gives those of a leader. Returns the slot with which to go on.
+    pub(crate) fn measure(
+        &mut self,
+        (from, count): (LogSlot, usize),
+        span: Span,
+        followers: impl Fn(LogSlot, TopicPartition) -> Option<u16>,
+        disk: &mut Disk,
+    ) -> Option<LogSlot> {
+        let mut rest = self.logs.range_mut(from..);
+        for (slot, stored) in rest.by_ref().take(count) {
+            let partition = stored.log.partition();
+            if stored.health == Health::Online
+                && partition != TopicPartition::METADATA
+                && !self.departures.has_moved(*slot)
+            {
+                let (load, leader_load) = stored.gauge.end_round(span, followers(*slot, partition));
+                disk.add(partition, Figures { bytes: stored.log.size(), load, leader_load });
+            }
+        }
+        rest.next().map(|(slot, _)| *slot)
+    }
+
+    /// The gauge of a log that is known to exist.
+    pub(crate) fn gauge_mut(&mut self, slot: LogSlot) -> &mut Gauge {
+        &mut self.logs.get_mut(&slot).expect("the slot has a log").gauge
+    }
+
+    /// Counts a read of so many bytes for the survey, the balancer and the autopilot.
+    pub(crate) fn count_read(&mut self, slot: LogSlot, bytes: u64, is_consumer: bool) {
         if let Some(stored) = self.logs.get_mut(&slot) {
+            if is_consumer && bytes > 0 {
+                stored.gauge.count_read(bytes);
+            }
             stored.traffic.count_read(bytes);
             self.meter.count(&mut stored.mark, slot, (), read_weight(bytes));
         }

@@ -129,6 +129,11 @@ impl DiskRoom {
         self.is_open() || claim == Claim::Coordinator || has_room()
     }
 
+    /// The free bytes without those that are kept back; none while producers are refused.
+    pub(crate) fn room_for_replicas(&self) -> u64 {
+        if self.is_open() { self.free.saturating_sub(self.kept_back) } else { 0 }
+    }
+
     /// Whether a file of this size leaves all that is kept back.
     pub(crate) fn has_room_above_reserve(&self, bytes: u64) -> bool {
         self.grants(bytes, self.is_open() && self.free.saturating_sub(self.kept_back) >= bytes)

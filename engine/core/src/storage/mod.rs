@@ -81,6 +81,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::autopilot::gauge::Gauge;
 use crate::id::{DirectoryIndex, EffectId, Instant, ShardId, Ticket};
 use crate::io::context::Context;
 use crate::io::event::{Adopted, Failure, Health, Outcome};
@@ -170,6 +171,7 @@ struct Stored {
     is_received: bool,
     traffic: LogTraffic,
     mark: Mark,
+    gauge: Gauge,
 }
 
 /// Where what a failed segment would not take is.
@@ -321,6 +323,7 @@ impl Storage {
             evictable: None,
             aged: None,
             mark: Mark::default(),
+            gauge: Gauge::default(),
             traffic: LogTraffic::default(),
             is_received: false,
         };

@@ -15,6 +15,7 @@ use corelog_core::io::event::Outcome;
 use corelog_core::io::job::Finished;
 use corelog_core::io::message::Message;
 use corelog_core::io::peer::{PeerFailure, PeerResponse};
+use corelog_core::io::report::FileSystem;
 use corelog_core::log::spares::SpareOffer;
 use corelog_core::remote::store::StoreResult;
 
@@ -40,6 +41,8 @@ pub(crate) enum MailboxMessage {
     Removed(Removals),
     /// Bytes free on the disk.
     DiskFree(u64),
+    /// The disk's file system.
+    FileSystem(FileSystem),
     /// Bytes of memory that the shard may take, or is to give back.
     MemoryFree(i64),
     /// A log may roll early.

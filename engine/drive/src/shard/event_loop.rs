@@ -205,6 +205,7 @@ impl<S: Service> ShardLoop<S> {
                     Event::Done(id, Outcome::Done)
                 }
                 MailboxMessage::DiskFree(bytes) => Event::DiskFree(bytes),
+                MailboxMessage::FileSystem(found) => Event::FileSystem(found),
                 MailboxMessage::MemoryFree(bytes) => Event::MemoryFree(bytes),
                 MailboxMessage::Spare(offer) => Event::Spare(offer),
                 MailboxMessage::Recycled(segment) => Event::Recycled(segment),

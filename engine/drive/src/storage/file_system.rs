@@ -1,15 +1,20 @@
-//! Which syncs a file system is known to honour, and the sync of a directory on any file system
-//! (docs/design/effects.md).
+//! A file system's identity, the syncs that it is known to honour, and the sync of a directory on
+//! any file system (docs/design/effects.md).
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
+use std::os::fd::AsFd;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+use std::sync::LazyLock;
 
+use corelog_core::io::report::FileSystem;
 use corelog_os::file::{self, Access, Existence, SyncFailed};
-use rustix::fs::{Timespec, Timestamps, UTIME_NOW, fstatfs, futimens, statfs};
+use rustix::fs::{Timespec, Timestamps, UTIME_NOW, fstat, fstatfs, fstatvfs, futimens, statfs};
 
+use crate::storage::identity::random_id;
 use crate::storage::layout::Layout;
+use crate::storage::membership::boot_id;
 
 /// Magic numbers, from Linux's `magic.h`.
 const EXT4: u32 = 0xEF53;
@@ -26,6 +31,25 @@ const SYNC_FILE: &str = ".sync";
 
 pub(super) fn device(path: &Path) -> Option<u64> {
     fs::metadata(path).ok().map(|facts| facts.dev())
+}
+
+/// Equal for all processes of a host, also in containers. Without the kernel's boot id, it is this
+/// process's own.
+static HOST: LazyLock<u64> = LazyLock::new(|| {
+    let id = boot_id().unwrap_or_else(|| u128::from_ne_bytes(random_id()));
+    (id >> 64) as u64 ^ id as u64
+});
+
+/// A number that is equal for directories that share their space, whichever broker has them.
+#[must_use]
+pub fn file_system_id(directory: &Path) -> Option<u64> {
+    device(directory).map(|device| *HOST ^ device)
+}
+
+pub(crate) fn examine(directory: impl AsFd, spare_bytes: u64) -> io::Result<FileSystem> {
+    let (device, found) = (fstat(&directory)?.st_dev, fstatvfs(&directory)?);
+    let capacity = found.f_blocks.saturating_mul(found.f_frsize);
+    Ok(FileSystem { id: *HOST ^ device, capacity, spare_bytes })
 }
 
 /// Whether only `fsync` and `fdatasync` can be relied on in a data directory: its file system is
@@ -90,6 +114,16 @@ mod tests {
 
     use super::*;
     use crate::testdir::TestDir;
+
+    #[test]
+    fn directories_have_the_id_of_their_file_system() {
+        let (first, second) = (TestDir::new(), TestDir::new());
+        let found = examine(File::open(first.path()).expect("it opens"), 0).expect("its facts");
+        assert!(found.capacity > 0);
+        assert_eq!(file_system_id(second.path()), Some(found.id));
+        assert_ne!(file_system_id(Path::new("/proc")), Some(found.id));
+        assert_ne!(device(first.path()), Some(found.id), "other hosts have the same devices");
+    }
 
     #[test]
     fn only_one_volume_of_a_known_type_is_trusted() {

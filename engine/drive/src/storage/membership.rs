@@ -108,10 +108,13 @@ fn fingerprint(path: &Path) -> io::Result<u128> {
 
 /// A copy of the block device has another device number, or is mounted by another kernel.
 fn host(lock: &Path) -> Option<u128> {
-    let boot = fs::read_to_string(BOOT_ID).ok()?.trim().replace('-', "");
     let lock = fs::metadata(lock).ok()?;
     let file = u128::from(lock.dev()) << 64 | u128::from(lock.ino());
-    Some(u128::from_str_radix(&boot, 16).ok()? ^ file)
+    Some(boot_id()? ^ file)
+}
+
+pub(super) fn boot_id() -> Option<u128> {
+    u128::from_str_radix(&fs::read_to_string(BOOT_ID).ok()?.trim().replace('-', ""), 16).ok()
 }
 
 #[cfg(test)]

@@ -31,6 +31,7 @@ use crate::runtime::mailbox::{Mailbox, MailboxMessage};
 use crate::storage::allocator::Allocator;
 use crate::storage::detached::DetachedFiles;
 use crate::storage::failure::outcome;
+use crate::storage::file_system;
 use crate::storage::kept::keep_records;
 use crate::storage::layout::Layout;
 use crate::storage::membership;
@@ -208,6 +209,9 @@ impl FilesWorker {
         match free {
             Ok(bytes) => self.setup.mailbox.send(MailboxMessage::DiskFree(bytes)),
             Err(error) => tracing::warn!(%error, "cannot tell how much of the disk is free"),
+        }
+        if let Ok(found) = file_system::examine(&self.root, self.setup.spares.reclaimable()) {
+            self.setup.mailbox.send(MailboxMessage::FileSystem(found));
         }
         // Where it is not told, limits are all there is.
         if let Ok(Memory { total, available }) = Memory::now() {

@@ -3,6 +3,11 @@
 //! A *load* is work per second, in the weights of `placement::meter`, and smoothed over a few
 //! rounds. Unlike processor time, it does not depend on the machine or on its other programs.
 
+mod format;
+#[cfg(test)]
+mod tests;
+
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -21,6 +26,24 @@ pub struct Figures {
     pub load: u64,
     /// The further load that it has because it leads: producers, consumers and followers' fetches.
     pub leader_load: u64,
+}
+
+impl Figures {
+    /// Both loads.
+    #[must_use]
+    pub fn whole_load(&self) -> u64 {
+        self.load.saturating_add(self.leader_load)
+    }
+
+    /// The sums with those of others.
+    #[must_use]
+    pub fn plus(self, other: Figures) -> Figures {
+        Figures {
+            bytes: self.bytes.saturating_add(other.bytes),
+            load: self.load.saturating_add(other.load),
+            leader_load: self.leader_load.saturating_add(other.leader_load),
+        }
+    }
 }
 
 /// An online data directory that may have partitions.
@@ -45,14 +68,80 @@ pub struct Disk {
     pub listed: Vec<(TopicPartition, Figures)>,
 }
 
+impl Disk {
+    /// Counts a replica. The work for each is constant on average, and so is the memory for all.
+    pub fn add(&mut self, partition: TopicPartition, figures: Figures) {
+        self.replicas = self.replicas.saturating_add(1);
+        self.total = self.total.plus(figures);
+        self.listed.push((partition, figures));
+        if self.listed.len() >= 8 * LISTED {
+            self.keep_heaviest();
+        }
+    }
+
+    /// Adds the replicas of another shard of the directory.
+    pub fn merge(&mut self, other: &Disk) {
+        self.replicas = self.replicas.saturating_add(other.replicas);
+        self.total = self.total.plus(other.total);
+        self.listed.extend(&other.listed);
+        self.finish();
+    }
+
+    /// Bounds the list, and sorts it by partition. Two shards may have seen a log that they have
+    /// handed over.
+    pub fn finish(&mut self) {
+        self.keep_heaviest();
+        self.listed.sort_unstable_by_key(|(partition, _)| *partition);
+        self.listed.dedup_by(|(partition, again), (first, _)| {
+            if partition == first {
+                self.replicas = self.replicas.saturating_sub(1);
+                let Figures { bytes, load, leader_load } = &mut self.total;
+                *bytes = bytes.saturating_sub(again.bytes);
+                *load = load.saturating_sub(again.load);
+                *leader_load = leader_load.saturating_sub(again.leader_load);
+            }
+            partition == first
+        });
+    }
+
+    fn keep_heaviest(&mut self) {
+        if self.listed.len() > 2 * LISTED {
+            let by_load =
+                |(id, it): &(TopicPartition, Figures)| (Reverse((it.whole_load(), it.bytes)), *id);
+            self.listed.select_nth_unstable_by_key(LISTED, by_load);
+            let rest = &mut self.listed[LISTED..];
+            rest.select_nth_unstable_by_key(LISTED, |(id, it)| (Reverse(it.bytes), *id));
+            self.listed.truncate(2 * LISTED);
+        }
+    }
+}
+
 /// A broker in one round.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Report {
-    /// The last metadata record that all its shards had applied before they measured. The figures
-    /// show every move and election up to that record.
+    /// The last metadata record that all its shards had applied before the round began. The
+    /// figures show every move and election up to that record.
     pub metadata_offset: Offset,
     /// Its directories.
     pub disks: Vec<Disk>,
+}
+
+impl Report {
+    /// The sums over all its replicas.
+    #[must_use]
+    pub fn total(&self) -> Figures {
+        self.disks.iter().fold(Figures::default(), |sum, disk| sum.plus(disk.total))
+    }
+
+    /// The size and the free bytes of its file systems, each counted once.
+    #[must_use]
+    pub fn space(&self) -> (u64, u64) {
+        let apart = BTreeMap::from_iter(self.disks.iter().map(|disk| (disk.file_system, disk)));
+        apart.values().fold((0, 0), |(capacity, free): (u64, u64), disk| {
+            let own = disk.free.min(disk.capacity);
+            (capacity.saturating_add(disk.capacity), free.saturating_add(own))
+        })
+    }
 }
 
 /// A report at the active controller.

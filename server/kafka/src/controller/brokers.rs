@@ -1,7 +1,9 @@
 //! A broker's requests about itself: BrokerRegistration, BrokerHeartbeat and AllocateProducerIds.
 
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
+use corelog_core::autopilot::report::Report;
 use corelog_core::id::{BrokerEpoch, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
 use corelog_core::io::fitness::Fitness;
 use corelog_core::io::log_end::{LogEnd, REPORTED_EPOCHS};
@@ -146,6 +148,7 @@ impl ControllerHandler for BrokerHeartbeatRequest {
             wants_shutdown: self.want_shut_down,
             log_ends: self.log_ends.iter().map(log_end).collect(),
             fitness: fitness(self),
+            report: self.report.as_deref().and_then(Report::decode).map(Arc::new),
             offline_directories: directories(&self.offline_log_dirs),
             cordoned_directories: self.cordoned_log_dirs.as_deref().map(directories),
         };

@@ -116,6 +116,7 @@ impl PeerCall for Heartbeat {
             unreachable_brokers: fitness.unreachable.iter().map(|id| id.0).collect(),
             stalled_brokers: fitness.stalled.iter().map(|id| id.0).collect(),
             replica_memory_bytes: fitness.replica_memory.map_or(-1, u64::cast_signed),
+            report: self.report.as_ref().map(|report| report.encode()),
             offline_log_dirs: uuids(&self.offline_directories),
             cordoned_log_dirs: self.cordoned_directories.as_deref().map(uuids),
         }

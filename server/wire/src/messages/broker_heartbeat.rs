@@ -1,5 +1,7 @@
 //! BrokerHeartbeat: renews a broker's session, and asks for fencing or shutdown (KIP-631).
 
+use bytes::Bytes;
+
 use crate::error_code::ErrorCode;
 use crate::uuid::Uuid;
 
@@ -19,6 +21,8 @@ messages! {
         32_022 => unreachable_brokers: Vec<i32> [0..],
         32_023 => stalled_brokers: Vec<i32> [0..],
         32_024 => replica_memory_bytes: i64 [0..] = -1,
+        // The broker's loads and disks, for the autopilot.
+        32_124 => report: Option<Bytes> [0..],
     }
 
     /// Corelog's own: a replica's log while its partition has no leader.

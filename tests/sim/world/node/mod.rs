@@ -19,6 +19,7 @@ use corelog_core::id::{
 };
 use corelog_core::io::effect::{Effects, FileEffect};
 use corelog_core::io::event::{Event, Failure, Outcome};
+use corelog_core::io::report::FileSystem;
 use corelog_core::io::setup::ShardSetup;
 use corelog_core::log::spares::SparePool;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
@@ -393,6 +394,7 @@ impl Node {
             Event::Peer(id, _) => ("peer", [shard, id.0]),
             Event::Stored(id, _) => ("stored", [shard, id.0]),
             Event::DiskFree(bytes) => ("free", [shard, *bytes]),
+            Event::FileSystem(found) => ("file system", [shard, found.capacity]),
             Event::MemoryFree(bytes) => ("memory", [shard, bytes.unsigned_abs()]),
             Event::Spare(offer) => ("offer", [shard, offer.len]),
             Event::Recycled(segment) => ("recycled", [shard, segment.base.0.unsigned_abs()]),
@@ -404,10 +406,19 @@ impl Node {
         env.trace.note(env.now, what, &facts, event);
     }
 
+    /// Each directory has one of its own.
+    fn file_system(&mut self, shard: ShardId) -> FileSystem {
+        let directory = self.hosts[usize::from(shard.0)].shard.placement().directory_of(shard);
+        let id = u64::from(self.id.0.cast_unsigned()) << 16 | u64::from(directory.0);
+        FileSystem { id, capacity: self.disk(shard).capacity.unwrap_or(1 << 40), spare_bytes: 0 }
+    }
+
     pub(crate) fn tell_space(&mut self, env: &mut Env) {
         for shard in (0..self.hosts.len() as u16).map(ShardId) {
             let free = self.disk(shard).free();
             self.arrive(env, shard, Event::DiskFree(free), Vec::new());
+            let found = self.file_system(shard);
+            self.arrive(env, shard, Event::FileSystem(found), Vec::new());
             let room = env.rng.faults.spread(1..=1 << 21).cast_signed() - (1 << 20);
             self.arrive(env, shard, Event::MemoryFree(room), Vec::new());
         }

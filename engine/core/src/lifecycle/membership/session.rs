@@ -141,6 +141,7 @@ impl Session {
         let cordoned = view.is_placed.then_some(view.cordoned);
         if let Some((sent, reply)) = &self.answered
             && view.log_ends.is_empty()
+            && !view.has_report
             && sent.wants_fence == wants_fence
             && sent.offline_directories == view.failed
             && sent.cordoned_directories.as_deref() == cordoned
@@ -162,6 +163,7 @@ impl Session {
             wants_shutdown: false,
             log_ends: view.log_ends.to_vec(),
             fitness: Default::default(),
+            report: None,
             offline_directories: view.failed.to_vec(),
             cordoned_directories: cordoned.map(<[_]>::to_vec),
         })

@@ -75,6 +75,7 @@ impl Run {
             self.controller.expire(self.now);
             let image = self.frozen.clone().unwrap_or_else(|| self.controller.image.clone());
             let view = View {
+                has_report: false,
                 image: &image,
                 offset: Offset(image.version() as i64 - 1),
                 is_caught_up: image.version() > 0,

@@ -77,6 +77,7 @@ fn heartbeat() {
         wants_shutdown: false,
         log_ends: Vec::new(),
         fitness: Default::default(),
+        report: None,
         offline_directories: vec![DirectoryId([2; 16])],
         cordoned_directories: Some(Vec::new()),
     });

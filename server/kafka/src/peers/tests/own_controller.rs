@@ -189,6 +189,7 @@ fn heartbeat_and_producer_ids() {
             wants_fence: flag,
             wants_shutdown: !flag,
             log_ends: vec![log_end(flag)],
+            report: Some(Default::default()),
             fitness: Fitness {
                 declined: [Default::default()].into(),
                 declines_all: flag,

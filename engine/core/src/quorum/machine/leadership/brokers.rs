@@ -1,6 +1,7 @@
 //! Keeps the brokers' sessions in step with the decisions about them.
 
 use super::{Condition, Leadership};
+use crate::autopilot::report::Received;
 use crate::id::{BrokerEpoch, CallId, Instant};
 use crate::io::peer::{Heartbeat, HeartbeatReply};
 use crate::metadata::image::{Address, RegisteredBroker};
@@ -82,6 +83,12 @@ impl Leadership {
             session.note_applied(heartbeat.metadata_offset, cx.node.log.end().end, cx.now.instant);
             cx.node.probes.clear(id);
             let (now, session_ms) = (cx.now.instant, timeout_ms(broker, cx.settings));
+            if let Some(report) = heartbeat.report.clone() {
+                let received = Received { at: now, epoch: heartbeat.epoch, report };
+                if self.reports.insert(id, received).is_none() {
+                    self.reports.retain(|id, _| self.pipeline.image().broker(*id).is_some());
+                }
+            }
             if self.fitness.on_heartbeat(broker, &heartbeat.fitness, session_ms, now) {
                 let has_unfit = self.fitness.reports().has_work();
                 self.tasks.on_fitness(has_unfit, self.pipeline.image(), cx.settings, now);

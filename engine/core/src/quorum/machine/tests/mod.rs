@@ -335,6 +335,7 @@ impl Rig {
             wants_shutdown: false,
             log_ends: Vec::new(),
             fitness: Default::default(),
+            report: None,
             offline_directories: Vec::new(),
             cordoned_directories: None,
         };
