@@ -8,6 +8,8 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use corelog_metadata::autopilot::settings as autopilot;
+
 use super::broker::Config;
 use super::client_metrics;
 use super::config_type::ConfigType;
@@ -24,11 +26,15 @@ use super::topic_values::{TopicValues, inherited};
 use super::value::Value;
 
 /// These exist only as dynamic configs. Kafka describes those only while they are set.
-pub(super) const ONLY_WHEN_SET: [&str; 4] = [
+pub(super) const ONLY_WHEN_SET: [&str; 8] = [
     "leader.replication.throttled.rate",
     "follower.replication.throttled.rate",
     roles::CLUSTER_WIDE[0],
     roles::CLUSTER_WIDE[1],
+    autopilot::MODE,
+    autopilot::INTERVAL,
+    autopilot::REPLACE_AFTER,
+    autopilot::COPY_RATE,
 ];
 
 const MIN_ISR: &str = "min.insync.replicas";

@@ -107,7 +107,8 @@ impl Config {
                         problems.push(Problem { origin, wrong: Wrong::PerBroker(cordon::NAME) });
                     }
                     Ok((name, _))
-                        if origin == Origin::DynamicBroker && CLUSTER_WIDE.contains(&name) =>
+                        if origin == Origin::DynamicBroker
+                            && roles::of_all_brokers().any(|it| it == name) =>
                     {
                         problems.push(Problem { origin, wrong: Wrong::ClusterWide(name) });
                     }

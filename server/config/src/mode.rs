@@ -137,7 +137,7 @@ pub(super) fn choose(
         let why = format!("this runs as a single node{why}");
         added.push(Notice::warning(settings.origin(ROLES), ROLES, why));
     }
-    let mut unused = Vec::from(CLUSTER_WIDE);
+    let mut unused = Vec::from_iter(roles::of_all_brokers());
     if choice == Choice::Cluster {
         settings.assign_default("default.replication.factor", replica_defaults::REPLICAS.into());
     }
@@ -348,6 +348,8 @@ const GROW: &str = "to found a cluster with its data, stop it and run `corelog c
 fn ignored(origin: Origin, name: &str) -> Notice {
     let why = if CLUSTER_WIDE.contains(&name) {
         "ignored: it counts only as a dynamic config of all brokers, which `corelog cluster` sets"
+    } else if roles::of_all_brokers().any(|it| it == name) {
+        "ignored: it counts only as a dynamic config; set it with `corelog config set broker all`"
     } else if roles::is_for_controllers(name) {
         "ignored: it is for the controllers of a cluster"
     } else {

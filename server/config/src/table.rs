@@ -102,7 +102,7 @@ pub fn find_topic(name: &str) -> Option<&'static Setting> {
 /// clusters of Apache Kafka, which refuses these.
 #[must_use]
 pub fn is_described_only_when_set(name: &str) -> bool {
-    name.starts_with("confluent.") || name.starts_with("mirror.")
+    ["autopilot.", "confluent.", "mirror."].iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// The group setting of this name.

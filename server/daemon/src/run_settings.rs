@@ -425,6 +425,8 @@ mod tests {
                 ("log.cleaner.threads", _) => continue,
                 // Only controllers and the command line read them.
                 ("drained.nodes" | "replication.throttle.temporary", _) => continue,
+                // The autopilot's machines read them from the metadata.
+                (name, _) if name.starts_with("autopilot") => continue,
                 // Leaders and lanes do the same.
                 (name, _) if name.ends_with(".replication.throttled.rate") => continue,
                 (_, Kind::Bool) => ("", "true"),

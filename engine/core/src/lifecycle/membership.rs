@@ -9,6 +9,7 @@ mod session;
 
 use std::sync::Arc;
 
+use crate::autopilot;
 use crate::id::{BrokerEpoch, Instant, Offset};
 use crate::io::event::{Failure, Outcome};
 use crate::io::lifecycle::{ClusterFailure, MembershipSetup};
@@ -348,10 +349,12 @@ impl Membership {
         let open =
             (short.is_some() && !self.settings.has_authorizer).then_some((NO_AUTHORIZER, 0..=1));
         let min_isr = (short.is_some() && !self.is_min_isr_set).then_some((DEFAULT_MIN_ISR, 0..=1));
+        let autopilot = short.is_some().then_some((autopilot::settings::FEATURE, 0..=1));
+        let own = [short, open, min_isr, autopilot].into_iter().flatten();
         let register = Register {
             registration: self.setup.registration.clone(),
             incarnation: self.stored.incarnation,
-            features: cluster_features().chain(short).chain(open).chain(min_isr).collect(),
+            features: cluster_features().chain(own).collect(),
             directories: self.directories.to_vec(),
             previous_epoch: self.stored.epoch.filter(|_| self.stored.state != RunState::Damaged),
             has_previous_ended: self.has_previous_ended,

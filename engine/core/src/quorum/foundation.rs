@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::autopilot::settings::Mode;
 use crate::file::SnapshotId;
 use crate::id::{BrokerEpoch, LeaderEpoch, Offset, ProducerId, Timestamp};
 use crate::metadata::image::{
@@ -87,6 +88,7 @@ pub struct Foundation {
 
 impl Foundation {
     /// The metadata of a new cluster, whose features have their default levels except for these.
+    /// Its autopilot is on. The other foundations keep the mode that their metadata have.
     ///
     /// # Errors
     ///
@@ -111,8 +113,9 @@ impl Foundation {
         let min_isr = settings.min_insync_replicas.filter(|_| levels.contains(&(ELR_VERSION, 1)));
         let min_isr = min_isr.map(|value| admin::min_isr_record(value.to_string()));
         let levels = levels.iter().map(|(name, level)| records::feature_level(name, *level));
-        let mut image = Image::default();
-        for record in levels.chain(min_isr).chain(settings.bootstrap.iter().cloned()) {
+        let (mut image, configs) =
+            (Image::default(), min_isr.into_iter().chain([Mode::On.record()]));
+        for record in levels.chain(configs).chain(settings.bootstrap.iter().cloned()) {
             image.replay(&record).map_err(|error| error.to_string())?;
         }
         Ok(Foundation::new(image, LeaderEpoch(1), now))

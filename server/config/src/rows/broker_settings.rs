@@ -1,6 +1,7 @@
 //! The rows for the broker, in the groups of the documentation: Kafka's names that Corelog honours
 //! or that tools read, and Corelog's own.
 
+use super::autopilot_settings::AUTOPILOT;
 use super::cluster_settings::{CLUSTER, CONTROLLER};
 use super::core_settings::{MEMORY_PER_CORE, SHARDS};
 use super::metadata_settings::METADATA;
@@ -26,6 +27,7 @@ pub(crate) const BROKER: &[SettingGroup] = &[
     SettingGroup { title: "SASL", rows: SASL },
     SettingGroup { title: "A broker in a cluster", rows: CLUSTER },
     SettingGroup { title: "A controller", rows: CONTROLLER },
+    SettingGroup { title: "The autopilot", rows: AUTOPILOT },
     SettingGroup { title: "Cores, memory and disk", rows: MACHINE },
     SettingGroup { title: "Shards", rows: SHARDS },
     SettingGroup { title: "Topics", rows: TOPICS },

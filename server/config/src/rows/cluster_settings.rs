@@ -21,8 +21,9 @@ pub(crate) const CLUSTER: &[Setting] = &[
          as a dynamic config of all brokers, which `corelog cluster drain` sets.",
     ),
     row("replication.throttle.temporary", long(0, LONG_MAX).of(Unit::Bytes)).live().doc(
-        "The rate that `corelog cluster` has set for all brokers with `--throttle`. A later run \
-         removes it, and the two replication rates if they equal it. It has no other effect.",
+        "The rate that `corelog cluster` has set for all brokers with `--throttle`, where it needs \
+         Kafka's throttle. Once nothing moves, that command or Corelog's controller removes it, \
+         and the two replication rates if they equal it. It has no other effect.",
     ),
     row("security.inter.broker.protocol", Kind::Text(Form::Any)).default("PLAINTEXT").doc(
         "The name of the listener for other brokers, unless `inter.broker.listener.name` is set.",
@@ -129,7 +130,8 @@ pub(crate) const CONTROLLER: &[Setting] = &[
     ),
     row("controller.quorum.auto.join.enable", Kind::Bool).doc(
         "Unset, a voter that has lost its disk becomes a voter again by itself. With `true` a \
-         new controller does too; with `false` both wait for `corelog cluster add-voter`.",
+         new controller does too; unset, it is a spare that the autopilot can put in a dead \
+         voter's place. With `false` both wait for `corelog cluster add-voter`.",
     ),
     row("auto.leader.rebalance.enable", Kind::Bool)
         .default("true")

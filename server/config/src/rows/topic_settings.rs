@@ -18,6 +18,10 @@ const STRATEGIES: Kind = Kind::Choice(&[
 
 /// Everything that a topic may set.
 pub(crate) const TOPIC: &[Setting] = &[
+    topic_row("autopilot.balance.enable", Kind::Bool, &[]).default("true").doc(
+        "The autopilot may move the topic's replicas and leaderships for the sake of balance. It \
+         rebuilds lost replicas in any case. Described only while it is set.",
+    ),
     topic_row(
         "cleanup.policy",
         Kind::List(Form::OneOf(&["compact", "delete"])),

@@ -247,3 +247,23 @@ fn drained_nodes_is_a_list_of_ids_for_all_brokers_of_a_cluster() {
         assert!(said.contains(words), "{said}");
     }
 }
+
+#[test]
+fn the_autopilots_settings_are_configs_of_all_brokers_also_on_a_single_node() {
+    let none = map(&[]);
+    for config in [properties(&combined("")).config, toml("")] {
+        for (name, valid, invalid) in [
+            ("autopilot", "advise", "true"),
+            ("autopilot.interval.ms", "10", "9"),
+            ("autopilot.replace.after.ms", "1", "0"),
+            ("autopilot.copy.rate", "1", "0"),
+        ] {
+            let set = config.with_dynamic(&map(&[(name, valid)]), &none).expect(name);
+            assert_eq!(describe_cluster(&set)[0].value.as_deref(), Some(valid));
+            assert!(config.with_dynamic(&map(&[(name, invalid)]), &none).is_err(), "{name}");
+            assert!(config.with_dynamic(&none, &map(&[(name, valid)])).is_err(), "{name}");
+        }
+    }
+    let notices = properties(&combined("autopilot=off")).notices;
+    assert!(notices.iter().any(|one| one.name == "autopilot" && one.why.contains("broker all")));
+}

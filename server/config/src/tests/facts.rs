@@ -44,6 +44,8 @@ fn names_are_unique_and_can_be_tables() {
             assert!(
                 !is_table
                     || name.starts_with("max.connections")
+                    // It does not count in a file.
+                    || *name == "autopilot"
                     || ["log.dir", "mirror.sealed", "sasl.oauthbearer.scope"].contains(name),
                 "{name}"
             );
@@ -196,6 +198,7 @@ fn topic_settings_are_kafkas_and_a_few_of_ours() {
         (row.name, format!("{:?}", row.kind.config_type()), default_text(row).unwrap_or_default())
     });
     let own = [
+        ("autopilot.balance.enable", "Boolean", "true"),
         ("confluent.key.schema.validation", "Boolean", "false"),
         ("confluent.key.subject.name.strategy", "String", strategy),
         ("confluent.value.schema.validation", "Boolean", "false"),

@@ -7,6 +7,7 @@ use corelog_config::mirror::{Mirror, State, is_continuation, names, split_key};
 use corelog_metadata::acl::{
     Acl, CLUSTER, Decision, Operation, PatternType, Permission, Policy, ResourceType, Subject,
 };
+use corelog_metadata::autopilot::settings::{MODE, Mode};
 use corelog_metadata::metadata::image::{
     GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION, TRANSACTION_VERSION, acl_record,
 };
@@ -61,6 +62,10 @@ impl Settings<'_> {
                     report
                         .lost
                         .insert(format!("the secret {name}; set it with `corelog config set`"));
+                }
+                // A new cluster is formed with `on`, which is no operator's choice.
+                Some(own) if name == MODE && own == Mode::On.name() && *own != value => {
+                    records.push(config(ConfigResource::Broker, "", name, Some(&value)));
                 }
                 Some(own) if *own != value => {
                     report.changed.insert(format!("{name} keeps this cluster's value"));

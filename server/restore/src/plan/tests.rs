@@ -388,6 +388,21 @@ fn secrets_that_were_not_saved_are_named_and_those_of_an_older_backup_return() {
 }
 
 #[test]
+fn the_autopilots_mode_returns_unless_an_operator_has_chosen_another() {
+    // The lost cluster's mode, the new one's, and the one that is written.
+    for (old, new, written) in [
+        (Some("off"), "on", Some("off")),
+        (Some("on"), "on", None),
+        (Some("on"), "advise", None),
+        (None, "on", None),
+    ] {
+        let record = |mode| set("autopilot", mode);
+        let both = Settings { old: &image(old.map(record)), new: &image([record(new)]) };
+        assert_eq!(both.configs(1, &mut Report::default()), Vec::from_iter(written.map(record)));
+    }
+}
+
+#[test]
 fn share_state_stops_at_the_end() {
     for (start, first, expected) in [(2, 4, (2, 3)), (2, 8, (2, 2)), (12, 14, (10, 0))] {
         let (first, last, state) = (Offset(first), Offset(first + 2), DeliveryState::Acknowledged);

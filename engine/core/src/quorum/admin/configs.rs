@@ -8,6 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::autopilot::settings as autopilot;
 use crate::id::PartitionIndex;
 use crate::metadata::command::{AlterConfigs, Alteration, Altered, Configured, Mode};
 use crate::metadata::image::Configs;
@@ -54,6 +55,13 @@ fn check(draft: &Draft<'_>, Alteration { of, from, to }: &Alteration) -> Result<
             return refuse(DRAINED_NODES, "is not a list of node ids; give one such as 1,2");
         }
         _ => {}
+    }
+    for (name, value) in autopilot::CONFIGS.map(|name| (name, new_value(name))) {
+        let per_broker =
+            value.and(*broker).map(|_| "cannot be set per broker; set it cluster-wide");
+        if let Some(why) = per_broker.or_else(|| autopilot::fault(name, value?)) {
+            return refuse(name, why);
+        }
     }
     let is_removed = from.contains_key(MIN_ISR) && !to.contains_key(MIN_ISR);
     match new_value(MIN_ISR) {

@@ -183,8 +183,10 @@ async fn apply(call: &Call, owner: Owner<'_>, changes: Vec<Change>, is_trial: bo
     }
     if owner != Owner::Cluster {
         let known = configs::describe(call.client(), owner).await?;
-        // A broker lists the configs of schema validation only while they are set.
-        let mut listed = configs.iter().filter(|config| !config.name.starts_with("confluent."));
+        // A broker lists the configs of schema validation and the autopilot only while set.
+        let is_hidden =
+            |name: &str| name.starts_with("confluent.") || name.starts_with("autopilot");
+        let mut listed = configs.iter().filter(|config| !is_hidden(&config.name));
         listed.try_for_each(|config| find(&known, owner, &config.name).map(drop))?;
     }
     configs::alter(call.client(), owner, configs, is_trial).await

@@ -143,6 +143,13 @@ fn only_the_broker_configs_that_the_controller_reads_are_checked() {
         (ALL, with(DRAINED_NODES, "-1"), Some(DRAINED_NODES)),
         (ALL, with(DRAINED_NODES, "host"), Some(DRAINED_NODES)),
         (ONE, vec![(DRAINED_NODES, "1")], Some(DRAINED_NODES)),
+        (ALL, with("autopilot", "off"), None),
+        (ALL, with("autopilot", "true"), Some("autopilot")),
+        (ONE, vec![("autopilot", "on")], Some("autopilot")),
+        (ALL, with("autopilot.interval.ms", "10"), None),
+        (ALL, with("autopilot.interval.ms", "9"), Some("autopilot.interval.ms")),
+        (ALL, with("autopilot.replace.after.ms", "15m"), Some("autopilot.replace.after.ms")),
+        (ALL, with("autopilot.copy.rate", "0"), Some("autopilot.copy.rate")),
     ] {
         let mut cluster = cluster(true);
         let command = replace(&cluster.image, of, &to);

@@ -38,6 +38,7 @@ fn a_new_cluster_has_the_default_features_or_those_asked_for() {
             rig.lead();
             rig.commit();
             let features = rig.image().features();
+            assert_eq!(rig.image().broker_configs(None)["autopilot"], "on");
             let has_elr = features.contains_key(ELR_VERSION);
             assert_eq!(min_isr(rig.image(), None), has_elr.then(|| "2".to_owned()));
             [
