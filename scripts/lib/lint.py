@@ -1,5 +1,6 @@
 """Runs the linters on new files. scripts/lint installs them and calls this."""
 
+import contextlib
 import json
 import os
 import re
@@ -209,7 +210,19 @@ def files_of(name: str, languages: dict[str, str]) -> list[str]:
     return files
 
 
+def install() -> int:
+    """A linter that cannot be installed fails or is skipped when it runs."""
+    with contextlib.suppress(installer.InstallError, MissingTool):
+        sql.format_class_path()
+        sql.install_flink()
+        for name in VERSIONS:
+            tool(name)
+    return 0
+
+
 def main(names: list[str]) -> int:
+    if names == ["install"]:
+        return install()
     if unknown := set(names) - set(LINTERS):
         print(f"unknown: {', '.join(sorted(unknown))}; use {', '.join(LINTERS)}", file=sys.stderr)
         return 2
