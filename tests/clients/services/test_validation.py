@@ -352,8 +352,10 @@ def cut_off(first, second, third):
     register(events, "events-value", 14)
     eventually(lambda: verdict(events, "events", 14, 2), 0, "a schema at its leader")
     expect(verdict(events, "events", 15, 2), INVALID_RECORD, "an unknown schema")
-    second.kill()
+    # In the other order, nodes 1 and 3 could still take node 2 out of the ISR. A leader that is
+    # alone there has not been replaced.
     third.kill()
+    second.kill()
     expect(verdict(events, "events", 15, 2), NOT_ENOUGH_REPLICAS, "an unknown schema, cut off")
     first.kill()
 
