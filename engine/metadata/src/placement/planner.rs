@@ -14,11 +14,21 @@ use layout::{Layout, Site, percent};
 /// Percent of its capacity below which a shard is never overloaded.
 const QUIET: u64 = 10;
 
-/// A shard is overloaded once its load has exceeded so many percent of the mean in so many rounds
-/// in a row. The second pair applies just after a plan, so that a correction ends well below the
-/// load that starts the next.
-const TO_BEGIN: (u64, u32) = (120, 3);
-const TO_GO_ON: (u64, u32) = (112, 2);
+/// When a shard is overloaded.
+#[derive(Clone, Copy)]
+struct Limit {
+    /// Its load has exceeded so many percent of the mean in so many rounds in a row.
+    percent: u64,
+    rounds: u32,
+    /// Its excesses over that, less its shortfalls, add up to so many percent of the mean. So a
+    /// slight excess takes long to count, and the noise of a measurement does not add up at all.
+    sum: u64,
+}
+
+/// The second limit applies just after a plan, so that a correction ends well below the load that
+/// starts the next.
+const TO_BEGIN: Limit = Limit { percent: 120, rounds: 3, sum: 60 };
+const TO_GO_ON: Limit = Limit { percent: 112, rounds: 2, sum: 25 };
 
 /// Rounds from one plan to the next. A plan goes by two rounds, and both must show the last one.
 const PAUSE: u64 = 2;
@@ -50,6 +60,8 @@ struct Past {
     load: u64,
     /// The rounds in a row, up to that one, in which its load was too high.
     excesses: u32,
+    /// See [`Limit::sum`]. It begins again with each plan, and stops at its limit.
+    sum: u64,
 }
 
 /// The balancer of one broker.
@@ -129,6 +141,7 @@ impl Planner {
         if let Some(plan) = &plan {
             self.resting.extend(plan.moves.iter().map(|one| (one.subject, now + REST)));
             (self.planned, self.calm) = (Some(now), 0);
+            self.past.iter_mut().flatten().for_each(|past| past.sum = 0);
             self.plans = (self.plans + 1).min(PROMPT_PLANS + MOST_DOUBLINGS);
         } else {
             self.calm += 1;
@@ -143,18 +156,20 @@ impl Planner {
     fn assess(&mut self, reports: Vec<(ShardId, Report)>) -> Vec<Site> {
         let round = self.round;
         let goes_on = self.planned.is_some_and(|planned| round <= planned + 2 * PAUSE);
-        let (limit, rounds) = if goes_on { TO_GO_ON } else { TO_BEGIN };
+        let limit = if goes_on { TO_GO_ON } else { TO_BEGIN };
         let mean = reports.iter().map(|(_, one)| one.load).sum::<u64>() / reports.len() as u64;
         let site = |(shard, mut report): (ShardId, Report)| {
             let past = &mut self.past[usize::from(shard.0)];
             let last = past.filter(|last| last.round + 1 == round);
-            let is_high = is_busy(&report) && report.load > percent(mean, limit);
+            let is_high = is_busy(&report) && report.load > percent(mean, limit.percent);
             let excesses = last.map_or(0, |last| last.excesses).saturating_add(1);
             let excesses = if is_high { excesses } else { 0 };
-            *past = Some(Past { round, load: report.load, excesses });
+            let sum = last.map_or(0, |last| last.sum) + 100 * report.load / mean.max(1);
+            let sum = sum.saturating_sub(limit.percent).min(limit.sum);
+            *past = Some(Past { round, load: report.load, excesses, sum });
             report.load = last.map_or(report.load, |last| last.load.midpoint(report.load));
             report.items.retain(|item| !self.resting.contains_key(&item.subject));
-            Site::new(shard, report, excesses >= rounds)
+            Site::new(shard, report, excesses >= limit.rounds && sum == limit.sum)
         };
         reports.into_iter().map(site).collect()
     }

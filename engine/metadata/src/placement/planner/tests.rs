@@ -207,12 +207,34 @@ fn a_skewed_load_evens_out_within_a_minute_and_then_stays_under_noise() {
             let (case, found) = (format!("{shards} shards, seed {seed}"), broker.percent_of_mean());
             assert!(found <= 125 && moves <= 3 * shards, "{case}: {found}% after {moves} moves");
             // Only a shard within the noise of the limit may cross it later, and is then relieved.
-            let is_near_limit = found + 2 * broker.noise > TO_BEGIN.0;
+            let is_near_limit = found + 2 * broker.noise > TO_BEGIN.percent;
             let (late, most) = (broker.run(10 * MINUTE), if is_near_limit { shards } else { 0 });
             assert!(late <= most, "{case}: {late} late moves from {found}%");
             assert!(late == 0 || broker.percent_of_mean() <= found, "{case}");
         }
     }
+}
+
+#[test]
+fn a_settled_broker_moves_nothing_on_a_noisy_machine() {
+    for (shards, seeds) in [(2, 10), (5, 10), (16, 20), (64, 2)] {
+        for seed in 0..seeds {
+            let mut broker = Broker::zipf(shards, seed);
+            broker.noise = 12;
+            broker.run(MINUTE);
+            let (case, found) = (format!("{shards} shards, seed {seed}"), broker.percent_of_mean());
+            let late = broker.run(10 * MINUTE);
+            assert!(found <= 125, "{case}: {found}%");
+            // A shard that is next to the limit may be relieved later.
+            assert!(late == 0 || found + 4 > TO_BEGIN.percent, "{case}: {late} from {found}%");
+        }
+    }
+}
+
+#[test]
+fn a_slight_excess_is_relieved_within_a_minute() {
+    let mut broker = Broker::of(&[&[25, 25, 13], &[25, 12]]);
+    assert_eq!((broker.percent_of_mean(), broker.run(MINUTE)), (126, 1));
 }
 
 #[test]
