@@ -101,6 +101,7 @@ pub fn run<S: Service>(
         stop: stop.clone(),
         shutdown_progress: Arc::default(),
         loads: shards.iter().map(|_| Default::default()).collect(),
+        full_shards: Arc::default(),
         connection_limit: Arc::new(ConnectionLimit::new(connections)),
         shards: shard_settings,
         record: settings.record.clone(),

@@ -58,7 +58,7 @@ fn make_cold_file(dir: &TestDir) -> (TopicPartition, Vec<u8>) {
 }
 
 #[test]
-fn no_shard_keeps_a_removed_file_open() {
+fn no_shard_keeps_an_unused_or_removed_file_open() {
     let dir = TestDir::new();
     let broker = Broker::start(settings(dir.path(), 2));
     let mut clients = [0, 1].map(|shard| Client::connect_to_shard(broker.address(), shard));
@@ -66,9 +66,6 @@ fn no_shard_keeps_a_removed_file_open() {
     let path = segment(&dir, partition);
     fs::create_dir_all(path.parent().expect("a directory's file")).expect("a directory");
     fs::write(path, [7; 4096]).expect("a file");
-    for client in &mut clients {
-        client.ask(&file_body(partition, 0, 0, 100)).expect("sent");
-    }
     let root = fs::canonicalize(dir.path()).expect("there");
     let open = || {
         let all = fs::read_dir("/proc/self/fd").expect("readable").flatten();
@@ -76,9 +73,18 @@ fn no_shard_keeps_a_removed_file_open() {
         let places = [root.join("removed"), root.join("topics").join(partition.topic.to_string())];
         files.filter(|file| places.iter().any(|place| file.starts_with(place))).count()
     };
-    assert_eq!(open(), 2);
-    clients[0].delete(partition.topic);
-    eventually("its space comes free", || open() == 0);
+    for is_deleted in [false, true] {
+        eventually("both shards have it open", || {
+            for client in &mut clients {
+                client.ask(&file_body(partition, 0, 0, 100)).expect("sent");
+            }
+            open() == 2
+        });
+        if is_deleted {
+            clients[0].delete(partition.topic);
+        }
+        eventually("its space can come free", || open() == 0);
+    }
 }
 
 #[test]

@@ -92,8 +92,6 @@ pub enum Message {
     ToLender(ToLender),
     /// The same from shard 0.
     FromLender(FromLender),
-    /// Whether the shard that says so would rather not be sent more bytes.
-    Pressure(Pressure),
     /// Whether the shard that says so has room on the disk (to the first of its directory).
     Disk(Intake),
     /// The first shard of the directory wants to know how large topics are.

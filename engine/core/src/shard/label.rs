@@ -165,7 +165,6 @@ impl Message {
             Message::Registered(_) => Label::of("the broker's registration"),
             Message::DirectoryOffline => Label::of("a directory that is offline"),
             Message::ShardOffline => Label::of("a shard that is offline"),
-            Message::Pressure(_) => Label::of("another shard's pressure"),
             Message::Disk(_) => Label::of("another shard's room on the disk"),
             Message::FollowerThrottle(_) => Label::of("the followers' throttle"),
             Message::Uploaded(_) => Label::of("the copy rate"),

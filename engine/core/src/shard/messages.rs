@@ -36,7 +36,6 @@ impl Shard {
             Message::Download(Spent(bytes)) => self.partitions.on_download_spent(bytes, cx),
             Message::Balance(it) => balance::on_message(self.planner.as_mut(), from, it, cx),
             Message::Report(message) => self.on_report_message(message, cx),
-            Message::Pressure(pressure) => self.full_shards.on_pressure(from, pressure),
             Message::Disk(intake) => self.on_intake(from, intake, cx),
             Message::Uploaded(bytes) => self.tierer.on_uploaded(bytes, cx.now.instant),
             Message::Weigh => disk_reports::weigh(from, storage, cx),

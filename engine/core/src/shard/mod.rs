@@ -60,7 +60,6 @@ use crate::sealing::Sealer;
 use crate::shard::apply::Applying;
 use crate::shard::disk_reports::DiskReports;
 use crate::shard::handover::Handovers;
-use crate::shard::pressure::FullShards;
 use crate::shard::registration::Registering;
 use crate::shard::reporter::Reporter;
 use crate::shard::takeover::Takeovers;
@@ -107,7 +106,6 @@ pub struct Shard {
     registering: Registering,
     disk_reports: DiskReports,
     reporter: Reporter,
-    full_shards: FullShards,
     names: Names,
     /// What the shard's machines say to each other. Empty between steps.
     own: VecDeque<Message>,
@@ -166,7 +164,6 @@ impl Shard {
             registering: Registering::new(setup.is_fenced, setup.registration),
             disk_reports,
             reporter: Reporter::default(),
-            full_shards: FullShards::new(shards),
             names: Names::default(),
             own: VecDeque::new(),
         }
@@ -262,7 +259,6 @@ impl Shard {
         self.within(now, effects, |shard, cx| {
             shard.partitions.end_of_turn(cx);
             shard.scrubber.end_of_turn(shard.partitions.storage_mut(), cx);
-            shard.full_shards.end_of_turn(shard.partitions.storage(), cx);
             shard.disk_reports.end_of_turn(shard.partitions.storage(), cx);
             shard.reporter.follow_settings(cx);
         });

@@ -12,7 +12,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use corelog_core::id::EffectId;
+use corelog_core::id::{EffectId, Instant};
 use corelog_core::io::effect::{ReadFile, WriteJournal};
 use corelog_core::io::event::{Event, Outcome};
 use corelog_os::SharedFd;
@@ -176,6 +176,16 @@ impl ShardRing {
     /// Closes removed files once nobody reads them.
     pub(crate) fn forget(&mut self, removed: &Removals) {
         self.reads.forget(removed);
+    }
+
+    /// Closes the segments that have not been read lately.
+    pub(crate) fn close_unused(&mut self, now: Instant) {
+        self.reads.close_unused(now);
+    }
+
+    /// When that is due.
+    pub(crate) fn next_closing(&self) -> Option<Instant> {
+        self.reads.next_closing()
     }
 
     /// Whether [`complete`](Self::complete) has something to do.

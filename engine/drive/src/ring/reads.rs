@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use corelog_core::file::SegmentId;
-use corelog_core::id::EffectId;
+use corelog_core::id::{EffectId, Instant};
 use corelog_core::io::event::{Event, Failure, Outcome};
 use corelog_os::SharedFd;
 use corelog_os::aligned::{AlignedBuf, BLOCK};
@@ -83,6 +83,14 @@ impl SegmentReads {
         let opening =
             self.opening.iter_mut().filter(|(((_, segment), _), _)| removed.covers(*segment));
         opening.for_each(|(_, waiting)| waiting.removed = true);
+    }
+
+    pub(super) fn close_unused(&mut self, now: Instant) {
+        self.files.close_unused(now);
+    }
+
+    pub(super) fn next_closing(&self) -> Option<Instant> {
+        self.files.next_closing()
     }
 
     /// A read for the core.

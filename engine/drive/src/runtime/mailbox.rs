@@ -37,8 +37,10 @@ pub(crate) enum MailboxMessage {
     StoreDone(EffectId, StoreResult),
     /// A journal file is formatted, open and locked.
     JournalReady(EffectId, u16, Arc<OwnedFd>),
-    /// Another shard removes these files. While one is open, its space does not come free.
+    /// Another shard removes these partitions, whose files may return with the same names.
     Removed(Removals),
+    /// No shard is full any more, after this one has held back appends.
+    Room,
     /// Bytes free on the disk.
     DiskFree(u64),
     /// The disk's file system.

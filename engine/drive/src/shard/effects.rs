@@ -1,18 +1,18 @@
 //! Performs the effects of a turn, in the order that the core relies on.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use corelog_core::id::Instant;
 use corelog_core::io::effect::{Durability, Effects, FileAction, WriteSegment};
+use corelog_core::io::handover::{HandoverMessage, HandoverStep};
 use corelog_core::io::job::{Job, Priority};
+use corelog_core::io::message::Message;
 
 use crate::connection::service::Service;
 use crate::peer::Peers;
-use crate::removed::{Removals, Removed, Untold};
+use crate::removed::{Removals, Removed};
 use crate::ring::ShardRing;
 use crate::runtime::mailbox::MailboxMessage;
 use crate::settings::ObjectStore;
@@ -25,7 +25,6 @@ pub(crate) struct EffectHandler<S> {
     pub(crate) ring: Rc<RefCell<ShardRing>>,
     pub(crate) helpers: HelperHandles,
     pub(crate) outbox: Outbox,
-    pub(crate) untold: RefCell<Untold>,
     pub(crate) state: Rc<ShardState>,
     pub(crate) service: Rc<S>,
     pub(crate) peers: Peers,
@@ -57,14 +56,7 @@ impl<S: Service> EffectHandler<S> {
             self.helpers.bulk.commit(commits, runs);
         }
         effects.segments.drain(..).for_each(|write| self.helpers.bulk.write(write));
-        let removed =
-            BTreeSet::from_iter(effects.files.iter().filter_map(|one| removed_by(&one.action)));
-        if !removed.is_empty() {
-            let removed = Removals(Arc::new(removed));
-            ring.forget(&removed);
-            self.untold.borrow_mut().add(&removed);
-            self.tell_removed(self.state.clock.instant());
-        }
+        self.close_files(effects, &mut ring);
         effects.files.drain(..).for_each(|effect| self.helpers.files.perform(effect));
         effects.reads.drain(..).for_each(|read| ring.read_file(read));
         effects.indexes.drain(..).for_each(|read| self.helpers.bulk.read_index(read));
@@ -104,12 +96,44 @@ impl<S: Service> EffectHandler<S> {
         ring.flush()
     }
 
-    /// Any shard may have sent a file to a client, and have it open still.
-    pub(crate) fn tell_removed(&self, now: Instant) {
-        let Some(removed) = self.untold.borrow_mut().take_due(now) else { return };
-        let others = (0..self.outbox.shards()).filter(|to| *to != usize::from(self.state.id().0));
-        others.for_each(|to| self.outbox.push(to, MailboxMessage::Removed(removed.clone())));
-        self.outbox.wake_receivers(&mut self.state.crossings.borrow_mut());
+    /// Closes the files that a turn removes, or hands to another shard. Any shard may have sent one
+    /// of them to a client. It closes that by itself once it is unused, since no later segment has
+    /// the same name. But a partition may return, so all shards hear of its removal.
+    fn close_files(&self, effects: &Effects, ring: &mut ShardRing) {
+        let removed = effects.files.iter().filter_map(|one| removed_by(&one.action));
+        if let Some(removed) = Removals::of(removed.clone()) {
+            ring.forget(&removed);
+        }
+        if let Some(removed) =
+            Removals::of(removed.filter(|it| matches!(it, Removed::Partition(_))))
+        {
+            let own = usize::from(self.state.id().0);
+            let others = (0..self.outbox.shards()).filter(|to| *to != own);
+            others.for_each(|to| self.outbox.push(to, MailboxMessage::Removed(removed.clone())));
+            self.outbox.wake_receivers(&mut self.state.crossings.borrow_mut());
+        }
+        let handed_over = effects.messages.iter().filter_map(|(_, message)| match message {
+            Message::Handover(HandoverMessage::Step {
+                partition,
+                step: HandoverStep::Log(..),
+                ..
+            }) => Some(Removed::Partition(*partition)),
+            _ => None,
+        });
+        if let Some(handed_over) = Removals::of(handed_over) {
+            self.close_foreign(handed_over, ring);
+        }
+    }
+
+    /// Gives up all that this shard keeps of the files of logs that it does not own.
+    pub(crate) fn close_foreign(&self, logs: Removals, ring: &mut ShardRing) {
+        ring.forget(&logs);
+        for log in logs.0.iter() {
+            if let Removed::Partition(partition) = log {
+                self.helpers.files.spares.forget(*partition);
+            }
+        }
+        self.helpers.bulk.close(logs);
     }
 
     /// Sends all requests and messages, then wakes each receiving shard once.

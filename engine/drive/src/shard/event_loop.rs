@@ -157,7 +157,7 @@ impl<S: Service> ShardLoop<S> {
             let now = self.clock.now();
             self.advance_phase(now.instant);
             self.state.publish_load(now.instant);
-            self.effect_handler.tell_removed(now.instant);
+            self.ring.borrow_mut().close_unused(now.instant);
             self.collect_events(now)?;
             self.turn.arrivals.drain(..).for_each(|moved| self.acceptor.adopt(moved));
             if !self.turn.waiting.is_empty() {
@@ -210,9 +210,11 @@ impl<S: Service> ShardLoop<S> {
                 MailboxMessage::Spare(offer) => Event::Spare(offer),
                 MailboxMessage::Recycled(segment) => Event::Recycled(segment),
                 MailboxMessage::Removed(all) => {
-                    ring.forget(&all);
-                    self.effect_handler.helpers.files.spares.note_removed(&all);
-                    self.effect_handler.helpers.bulk.close(all);
+                    self.effect_handler.close_foreign(all, &mut ring);
+                    continue;
+                }
+                MailboxMessage::Room => {
+                    self.state.backpressure.on_room();
                     continue;
                 }
                 MailboxMessage::Connection(moved) => {
@@ -261,7 +263,7 @@ impl<S: Service> ShardLoop<S> {
         if let Some(recorder) = &mut self.recorder {
             recorder.add(RecordedCall::EndOfTurn(now, Digest::of(effects)));
         }
-        self.state.set_pressure(self.shard.pressure());
+        self.state.backpressure.set_own(self.shard.pressure());
         if let Standing::Excluded(_) = self.shard.standing() {
             self.stop.request_once();
         }
@@ -427,7 +429,8 @@ impl<S: Service> ShardLoop<S> {
             self.ring.borrow_mut().flush()
         } else {
             let wait = |at: Instant| Duration::from_micros(at.0.saturating_sub(now.0));
-            self.ring.borrow_mut().sleep(self.next_deadline().map(wait))
+            let limit = self.next_deadline().map(wait);
+            self.ring.borrow_mut().sleep(limit)
         };
         mailbox.waker().end_sleep();
         slept
@@ -448,8 +451,8 @@ impl<S: Service> ShardLoop<S> {
         let again = self.turn.measured.plus_ms(MEASURE_MS);
         let measure = self.wants_measures().then_some(again);
         let phase = self.turn.phase.deadline();
-        let removals = self.effect_handler.untold.borrow().next_deadline();
-        let deadlines = [self.turn.tick_at, phase, measure, removals, self.timers.next()];
+        let files = self.ring.borrow().next_closing();
+        let deadlines = [self.turn.tick_at, phase, measure, files, self.timers.next()];
         deadlines.into_iter().flatten().min()
     }
 }

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use corelog_core::id::{DirectoryIndex, Instant, Now, ShardId, Ticket, TopicPartition};
 use corelog_core::io::event::Event;
-use corelog_core::io::message::Pressure;
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::log::Piece;
 use corelog_core::metadata::Image;
@@ -158,7 +157,7 @@ impl ShardHandle {
             spare_bytes: self.0.spares.reclaimable(),
             erased_bytes: self.0.spares.erased_bytes.load(std::sync::atomic::Ordering::Relaxed),
             stalls: self.0.tasks.stalls(),
-            holds_back_appends: self.0.pressure.get() == Pressure::Full,
+            holds_back_appends: self.0.backpressure.is_on(),
             memory: [
                 sum("frames", &frames),
                 sum("work", &all.all_work()),
@@ -370,7 +369,8 @@ impl ShardHandle {
     /// Resolves when there is room for appends. Wait for it before submitting one, so that a client
     /// that is faster than the disk is slowed down, not refused.
     pub fn ready_for_appends(&self) -> impl Future<Output = ()> + use<> {
-        ReadyForAppends(self.0.clone())
+        let state = self.0.clone();
+        poll_fn(move |cx| state.backpressure.poll(cx.waker()))
     }
 }
 
@@ -402,25 +402,6 @@ impl Drop for PendingReply {
     fn drop(&mut self) {
         if self.state.replies.borrow_mut().close(self.ticket) {
             self.state.push(Event::Cancel(self.ticket));
-        }
-    }
-}
-
-struct ReadyForAppends(Rc<ShardState>);
-
-impl Future for ReadyForAppends {
-    type Output = ();
-
-    fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
-        match self.0.pressure.get() {
-            Pressure::Open => Poll::Ready(()),
-            Pressure::Full => {
-                let mut waiting_for_disk = self.0.waiting_for_disk.borrow_mut();
-                if !waiting_for_disk.iter().any(|waker| waker.will_wake(cx.waker())) {
-                    waiting_for_disk.push(cx.waker().clone());
-                }
-                Poll::Pending
-            }
         }
     }
 }

@@ -1,5 +1,6 @@
 //! A shard: the loop that gives its core events and performs the effects, from start to shutdown.
 
+pub(crate) mod backpressure;
 pub(crate) mod effects;
 pub(crate) mod event_loop;
 pub(crate) mod handle;

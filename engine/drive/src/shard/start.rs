@@ -35,6 +35,7 @@ use crate::runtime::stall::StallDetector;
 use crate::runtime::tasks::Tasks;
 use crate::runtime::timers::Timers;
 use crate::settings::{LoginLimits, ObjectStore, ShardSettings};
+use crate::shard::backpressure::FullShards;
 use crate::shard::effects::EffectHandler;
 use crate::shard::event_loop::{ShardLoop, Turn};
 use crate::shard::handle::ShardHandle;
@@ -70,6 +71,7 @@ pub(crate) struct RunContext {
     pub(crate) connection_limit: Arc<ConnectionLimit>,
     /// By shard id.
     pub(crate) loads: Arc<[SharedLoad]>,
+    pub(crate) full_shards: Arc<FullShards>,
     /// By shard id.
     pub(crate) shards: Arc<[ShardSettings]>,
     pub(crate) record: Option<Recording>,
@@ -264,7 +266,6 @@ fn prepare<S: Service>(
         helpers,
         store: context.store,
         outbox: Outbox::new(context.mailboxes),
-        untold: RefCell::default(),
         state: state.clone(),
         service,
     };
@@ -304,6 +305,7 @@ fn shard_state(
         mailbox: context.mailboxes[usize::from(setup.id.0)].clone(),
         placement: setup.placement().with(context.image.clone()),
         loads: Loads::new(context.loads.clone(), setup.id),
+        full_shards: context.full_shards.clone(),
         balance_interval_ms: context.shard(setup.id).balance_interval_ms,
         budgets: budgets.clone(),
         bulks,

@@ -1,15 +1,12 @@
 //! What the event loop of a shard and the tasks of its connections share.
 
 use std::cell::{Cell, RefCell};
-use std::mem;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::task::Waker;
 use std::time::Duration;
 
 use corelog_core::id::{DirectoryIndex, Instant, ShardId, Ticket};
 use corelog_core::io::event::Event;
-use corelog_core::io::message::Pressure;
 use corelog_core::io::request::Reply;
 use corelog_core::metadata::Image;
 use corelog_core::placement::Placement;
@@ -21,6 +18,7 @@ use crate::memory::budgets::Budgets;
 use crate::runtime::mailbox::Mailbox;
 use crate::runtime::tasks::Tasks;
 use crate::runtime::timers::Timers;
+use crate::shard::backpressure::{Backpressure, FullShards};
 use crate::shard::loads::Loads;
 use crate::shard::replies::Replies;
 use crate::shard::retired::Retired;
@@ -51,8 +49,7 @@ pub(crate) struct ShardState {
     pub(super) loads: Loads,
     rounds: RefCell<Rounds>,
     pub(super) connection_loads: RefCell<ConnectionLoads>,
-    pub(super) pressure: Cell<Pressure>,
-    pub(super) waiting_for_disk: RefCell<Vec<Waker>>,
+    pub(super) backpressure: Backpressure,
     /// Microseconds spent polling before sleeps.
     pub(super) polled_us: Cell<u64>,
     pub(super) crossings: RefCell<Crossings>,
@@ -78,6 +75,7 @@ pub(crate) struct ShardStateSetup {
     pub(crate) mailbox: Arc<Mailbox>,
     pub(crate) placement: Placement,
     pub(crate) loads: Loads,
+    pub(crate) full_shards: Arc<FullShards>,
     pub(crate) balance_interval_ms: Option<u64>,
     pub(crate) budgets: Budgets,
     pub(crate) work: WorkThread,
@@ -110,6 +108,7 @@ impl ShardState {
             spares: setup.spares,
             identity,
             clock,
+            backpressure: Backpressure::new(setup.full_shards, mailbox.clone()),
             mailbox,
             inbox: RefCell::default(),
             replies: RefCell::default(),
@@ -118,8 +117,6 @@ impl ShardState {
             loads: setup.loads,
             rounds: Rounds::new(setup.balance_interval_ms.filter(|_| shards > 1)).into(),
             connection_loads: ConnectionLoads::new(id).into(),
-            pressure: Cell::new(Pressure::Open),
-            waiting_for_disk: RefCell::default(),
             lending: Rc::new(Lending::new(shards.into(), budgets.records.usage().1, clock)),
             polled_us: Cell::new(0),
             crossings: RefCell::default(),
@@ -196,15 +193,6 @@ impl ShardState {
 
     fn busy_time(&self) -> Duration {
         thread_cpu_time().saturating_sub(Duration::from_micros(self.polled_us.get()))
-    }
-
-    pub(crate) fn set_pressure(&self, pressure: Pressure) {
-        let before = self.pressure.replace(pressure);
-        if before == Pressure::Full && pressure == Pressure::Open {
-            for waker in mem::take(&mut *self.waiting_for_disk.borrow_mut()) {
-                waker.wake();
-            }
-        }
     }
 
     pub(crate) fn id(&self) -> ShardId {

@@ -4,7 +4,11 @@
 use std::collections::HashMap;
 use std::hash::Hash;
 
+use corelog_core::id::Instant;
 use corelog_os::{SharedFd, file};
+
+/// [`FdCache::close_unused`] closes a file that has not been used for once or twice this time.
+const UNUSED_MS: u64 = 1_000;
 
 #[derive(Debug)]
 struct CachedFd {
@@ -18,12 +22,14 @@ pub(crate) struct FdCache<K> {
     files: HashMap<K, CachedFd>,
     most: usize,
     uses: u64,
+    /// The uses at the last search for unused files, and when the next is due.
+    searched: (u64, Instant),
 }
 
 impl<K: Copy + Eq + Hash> FdCache<K> {
     /// Keeps `most` descriptors, at least one.
     pub(crate) fn new(most: usize) -> FdCache<K> {
-        FdCache { files: HashMap::new(), most: most.max(1), uses: 0 }
+        FdCache { files: HashMap::new(), most: most.max(1), uses: 0, searched: (0, Instant(0)) }
     }
 
     pub(crate) fn get(&mut self, key: K) -> Option<SharedFd> {
@@ -51,6 +57,20 @@ impl<K: Copy + Eq + Hash> FdCache<K> {
         self.files.insert(key, CachedFd { fd, used: self.uses });
     }
 
+    /// Closes the files that have not been used lately. Another shard may have removed them, and
+    /// their space may come free only then.
+    pub(crate) fn close_unused(&mut self, now: Instant) {
+        if self.next_closing().is_some_and(|due| due <= now) {
+            self.files.retain(|_, kept| kept.used > self.searched.0);
+            self.searched = (self.uses, now.plus_ms(UNUSED_MS));
+        }
+    }
+
+    /// When that is due.
+    pub(crate) fn next_closing(&self) -> Option<Instant> {
+        (!self.files.is_empty()).then_some(self.searched.1)
+    }
+
     /// Forgets the files that are no more.
     pub(crate) fn forget(&mut self, gone: impl Fn(K) -> bool) {
         self.files.retain(|key, _| !gone(*key));
@@ -76,6 +96,19 @@ mod tests {
         cache.insert(3, fd());
         let there: Vec<_> = (1..=3).filter(|key| cache.get(*key).is_some()).collect();
         assert_eq!(there, [1, 3]);
+    }
+
+    #[test]
+    fn unused_files_are_closed_and_an_empty_cache_wakes_nobody() {
+        let mut cache = FdCache::new(8);
+        (0..2).for_each(|key| cache.insert(key, fd()));
+        // The periods that have passed, the file that is then used, and the open files.
+        for (periods, used, open) in [(5, 1, 2), (5, 1, 2), (6, 1, 1), (7, 0, 1), (8, 0, 0)] {
+            cache.close_unused(Instant(0).plus_ms(periods * UNUSED_MS));
+            cache.get(used);
+            assert_eq!(cache.files.len(), open, "after {periods} periods");
+        }
+        assert_eq!(cache.next_closing(), None);
     }
 
     #[test]

@@ -22,7 +22,6 @@ use corelog_os::pagecache;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 
 use crate::clock::Clock;
-use crate::removed::{Removals, Removed};
 use crate::settings::Settings;
 use crate::storage::file_system::sync_directory;
 use crate::storage::layout::Layout;
@@ -147,16 +146,6 @@ impl Spares {
     /// See [`SparePool::note_closed`].
     pub(crate) fn note_closed(&self, segment: SegmentId) {
         self.state().pool.note_closed(segment);
-    }
-
-    /// Another shard has removed files, perhaps of a log that this shard has handed over.
-    pub(crate) fn note_removed(&self, removals: &Removals) {
-        for removed in removals.0.iter() {
-            match *removed {
-                Removed::Segment(segment) => self.note_closed(segment),
-                Removed::Partition(partition) => self.forget(partition),
-            }
-        }
     }
 
     /// Takes the file of a segment that is to be removed, if its log has use for it. Returns

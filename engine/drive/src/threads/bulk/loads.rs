@@ -301,14 +301,16 @@ impl Loads {
         }
     }
 
-    /// Frees the shared bytes that are not needed or have no room.
+    /// Frees the shared bytes that are not needed or have no room, and closes unused files.
     pub(super) fn expire(&mut self, now: Instant) {
         self.shared.trim(now);
+        self.files.close_unused(now);
     }
 
     /// When [`expire`](Self::expire) or [`submit`](Self::submit) is due at the latest.
     pub(super) fn next_deadline(&self, now: Instant) -> Option<Instant> {
-        self.shared.next_expiry().into_iter().chain(self.reads.next_look(now)).min()
+        let all = [self.shared.next_expiry(), self.reads.next_look(now), self.files.next_closing()];
+        all.into_iter().flatten().min()
     }
 
     /// Submits the reads that may run.

@@ -98,7 +98,7 @@ enum BulkCommand {
     ReadIndex(ReadIndex),
     /// Close removed files. Answered once no write to them is in flight.
     Forget(Removed, SyncSender<()>),
-    /// Close files that another shard removes.
+    /// Close the files of logs that another shard has, or removes.
     Close(Removals),
     Stop,
 }
