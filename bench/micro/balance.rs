@@ -4,7 +4,7 @@
 use std::hint::black_box;
 use std::time::Instant;
 
-use corelog_core::balance::{Broker, Goal, Partition, plan};
+use corelog_core::balance::{Broker, Goal, Partition, Resources, plan};
 use corelog_core::metadata::record::BrokerId;
 
 /// The numbers of brokers, topics and partitions at a scale.
@@ -12,7 +12,12 @@ type Shape = fn(usize) -> [usize; 3];
 
 fn milliseconds([brokers, topics, partitions]: [usize; 3], racks: usize) -> f64 {
     let id = |number: usize| BrokerId(number as i32);
-    let broker = |n| Broker { id: id(n), rack: Some((n % racks).to_string()), is_available: true };
+    let broker = |n| Broker {
+        id: id(n),
+        rack: Some((n % racks).to_string()),
+        is_available: true,
+        resources: Resources::default(),
+    };
     let partition = |index: usize| {
         let topic = index / (partitions / topics);
         let random = (index as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 40;

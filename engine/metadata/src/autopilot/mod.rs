@@ -5,9 +5,14 @@
 //! - [`gauge`]: the load of one replica
 //! - [`history`]: the lines that say what it does, and why
 //! - [`round`]: the input and the output of the planner
+//! - [`space`], [`figures`]: the reports as disk space, and as the input of `balance`
+//! - [`planner`]: decides which replicas and leaderships move between brokers
 
+pub mod figures;
 pub mod gauge;
 pub mod history;
+pub mod planner;
 pub mod report;
 pub mod round;
 pub mod settings;
+pub mod space;

@@ -4,11 +4,8 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::{Broker, Goal, Move, Partition};
+use super::{Broker, Cause, Move, Partition, Resources};
 use crate::metadata::record::BrokerId;
-
-/// Sizes come from peers. With this bound no product of sizes overflows.
-const LARGEST: u64 = 1 << 48;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Node {
@@ -17,13 +14,35 @@ pub(super) struct Node {
     pub(super) is_available: bool,
     /// It is evacuated or unregistered, so no new assignment may name it.
     pub(super) is_leaving: bool,
+    /// Whether its own excess or lack of load is a reason for a move.
+    pub(super) is_in_focus: bool,
+    /// Its room shrinks with each replica that it gets. One that leaves frees its space only later.
+    pub(super) resources: Resources,
+}
+
+/// The figures of a partition that sweeps read.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Size {
+    pub(super) bytes: u64,
+    /// The load of a replica that leads as often as the others.
+    pub(super) shared_load: u64,
+    pub(super) leader_load: u64,
+}
+
+impl Size {
+    fn of(partition: &Partition) -> Size {
+        let Partition { bytes, load, leader_load, .. } = *partition;
+        let share = leader_load / partition.replicas.len().max(1) as u64;
+        Size { bytes, shared_load: load.saturating_add(share), leader_load }
+    }
 }
 
 #[derive(Debug)]
 pub(super) struct Layout<'a> {
     partitions: &'a [Partition],
     /// The position in the input and the size of each partition.
-    sources: Vec<(usize, u64)>,
+    sources: Vec<(usize, Size)>,
+    causes: Vec<Option<Cause>>,
     pub(super) nodes: Vec<Node>,
     pub(super) racks: usize,
     /// The nodes of each partition.
@@ -40,35 +59,63 @@ pub(super) struct Order {
 }
 
 impl<'a> Layout<'a> {
+    /// `is_concerned` also gets whether all the partition's brokers are registered.
     pub(super) fn new(
         brokers: &[Broker],
         partitions: &'a [Partition],
-        goal: Goal,
+        is_leaving: impl Fn(BrokerId) -> bool,
+        is_concerned: impl Fn(&Partition, bool) -> bool,
     ) -> (Layout<'a>, Order) {
         let brokers: BTreeMap<_, _> = brokers.iter().map(|broker| (broker.id, broker)).collect();
         let (mut racks, mut numbers, mut nodes) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
         for (&id, broker) in &brokers {
             let next = racks.len();
             let rack = *racks.entry(broker.rack.as_deref()).or_insert(next);
-            let is_leaving = goal == Goal::Evacuate(id);
+            let (is_leaving, resources) = (is_leaving(id), broker.resources);
             let is_available = broker.is_available && !is_leaving;
             numbers.insert(id, nodes.len());
-            nodes.push(Node { id, rack, is_available, is_leaving });
+            nodes.push(Node { id, rack, is_available, is_leaving, is_in_focus: true, resources });
         }
         let mut number = |&id: &BrokerId| {
             *numbers.entry(id).or_insert_with(|| {
-                nodes.push(Node { id, rack: 0, is_available: false, is_leaving: true });
+                let (is_available, is_leaving, resources) = (false, true, Resources::default());
+                let is_in_focus = false;
+                nodes.push(Node { id, rack: 0, is_available, is_leaving, is_in_focus, resources });
                 nodes.len() - 1
             })
         };
-        let (sources, order) = sorted(partitions, |one| may_change(one, goal, &brokers));
-        let inputs = sources.iter().map(|(at, _)| &partitions[*at]);
+        let (positions, order) = sorted(partitions, |one| {
+            let is_registered = || one.replicas.iter().all(|id| brokers.contains_key(id));
+            !one.is_pinned && !one.replicas.is_empty() && is_concerned(one, is_registered())
+        });
+        let sources = Vec::from_iter(positions.iter().map(|at| (*at, Size::of(&partitions[*at]))));
+        let inputs = positions.iter().map(|at| &partitions[*at]);
         let replicas = inputs.map(|one| one.replicas.iter().map(&mut number).collect()).collect();
-        (Layout { partitions, sources, nodes, racks: racks.len().max(1), replicas }, order)
+        let (causes, racks) = (vec![None; partitions.len()], racks.len().max(1));
+        (Layout { partitions, sources, causes, nodes, racks, replicas }, order)
     }
 
-    pub(super) fn bytes(&self, partition: usize) -> i128 {
-        self.sources[partition].1.min(LARGEST).into()
+    pub(super) fn size(&self, partition: usize) -> Size {
+        self.sources[partition].1
+    }
+
+    /// Whether a broker may take a replica of a partition.
+    pub(super) fn has_room(&self, node: usize, partition: usize) -> bool {
+        let Resources { room, free_replicas, .. } = self.nodes[node].resources;
+        room.is_none_or(|room| room > self.size(partition).bytes) && free_replicas != Some(0)
+    }
+
+    /// Takes a new replica off its broker's room.
+    pub(super) fn occupy(&mut self, node: usize, partition: usize) {
+        let bytes = self.size(partition).bytes;
+        let Resources { room, free_replicas, .. } = &mut self.nodes[node].resources;
+        *room = room.map(|room| room.saturating_sub(bytes));
+        *free_replicas = free_replicas.map(|count| count.saturating_sub(1));
+    }
+
+    /// Notes why a partition has changed.
+    pub(super) fn explain(&mut self, partition: usize, cause: Cause) {
+        self.causes[partition] = Some(self.causes[partition].map_or(cause, |old| old.min(cause)));
     }
 
     /// A partition's position in the input.
@@ -89,14 +136,17 @@ impl<'a> Layout<'a> {
     /// The differences from the input. The order of followers is none.
     pub(super) fn moves(&self) -> Vec<Move> {
         let mut moves = Vec::new();
-        for (&(partition, _), after) in self.sources.iter().zip(&self.replicas) {
+        for (number, after) in self.replicas.iter().enumerate() {
+            let (partition, Some(cause)) = (self.position(number), self.causes[number]) else {
+                continue;
+            };
             let before = &self.partitions[partition];
             let ids = || after.iter().map(|node| self.nodes[*node].id);
             let is_same = after.len() == before.replicas.len()
                 && ids().next() == before.replicas.first().copied()
                 && ids().all(|id| before.replicas.contains(&id));
             if !is_same {
-                moves.push(Move { partition, replicas: ids().collect() });
+                moves.push(Move { partition, replicas: ids().collect(), cause });
             }
         }
         moves.sort_unstable_by_key(|one| one.partition);
@@ -104,21 +154,11 @@ impl<'a> Layout<'a> {
     }
 }
 
-fn may_change(partition: &Partition, goal: Goal, brokers: &BTreeMap<BrokerId, &Broker>) -> bool {
-    let Partition { replicas, is_pinned, .. } = partition;
-    let is_concerned = match goal {
-        Goal::Balance => replicas.iter().all(|id| brokers.contains_key(id)),
-        Goal::Evacuate(broker) => replicas.contains(&broker),
-        Goal::Factor { topic, factor } => partition.topic == topic && replicas.len() != factor,
-    };
-    is_concerned && !is_pinned && !replicas.is_empty()
-}
-
-/// The positions and sizes of the partitions that may change, in their order, then of the others.
+/// The positions of the partitions that may change, in their order, then of the others.
 fn sorted(
     partitions: &[Partition],
     may_change: impl Fn(&Partition) -> bool,
-) -> (Vec<(usize, u64)>, Order) {
+) -> (Vec<usize>, Order) {
     let mut topics: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
     let (mut keys, mut others) = (Vec::new(), Vec::new());
     for (at, partition) in partitions.iter().enumerate() {
@@ -127,7 +167,7 @@ fn sorted(
             keys.push((Reverse(partition.bytes), siblings.len(), at));
             siblings.push(at);
         } else {
-            others.push((at, partition.bytes));
+            others.push(at);
         }
     }
     keys.sort_unstable();
@@ -140,5 +180,5 @@ fn sorted(
     }
     topics.sort_by_cached_key(|topic| keys[topic[topic.len() / 2]].0);
     let order = Order { all: (0..keys.len()).collect(), topics };
-    (keys.into_iter().map(|(bytes, _, at)| (at, bytes.0)).chain(others).collect(), order)
+    (keys.into_iter().map(|(.., at)| at).chain(others).collect(), order)
 }

@@ -2,17 +2,21 @@
 //! another replication factor.
 //!
 //! A plan depends only on its input. Planning again on its result gives an empty plan, so an
-//! interrupted command needs no stored state.
+//! interrupted command needs no stored state. Commands call [`plan`]. The autopilot takes the same
+//! stages one at a time, with thresholds of its own (docs/design/autopilot.md).
 
 mod layout;
 mod loads;
 mod ranking;
 mod required;
 mod spread;
+pub(crate) mod stage;
+pub(crate) mod thresholds;
 
 use crate::metadata::record::BrokerId;
 use layout::Layout;
 use loads::Subject;
+use thresholds::Thresholds;
 
 /// A registered broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,6 +28,26 @@ pub struct Broker {
     /// False if it is fenced or drained. It then gets no replica and no leadership, and
     /// [`Goal::Balance`] takes none from it.
     pub is_available: bool,
+    /// What it has reported.
+    pub resources: Resources,
+}
+
+/// The size of a broker. The default is that of one that has not reported. Unless all available
+/// brokers have a size, they count as equal.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Resources {
+    /// The size of its disks, which sets its share of bytes and of replicas.
+    pub space: u64,
+    /// Its shards, which set its share of load and of leaders.
+    pub shards: u64,
+    /// The bytes that it may still take. Of the goals, only [`Goal::Balance`] is bound by this.
+    pub room: Option<u64>,
+    /// The same for the number of replicas.
+    pub free_replicas: Option<u64>,
+    /// The difference between its measured bytes and the sum over its partitions.
+    pub other_bytes: i64,
+    /// The same for its load.
+    pub other_load: i64,
 }
 
 /// A partition and its place.
@@ -37,6 +61,10 @@ pub struct Partition {
     pub out_of_sync: Vec<BrokerId>,
     /// The size of one replica.
     pub bytes: u64,
+    /// The load of each replica, in the weights of `placement::meter` per second.
+    pub load: u64,
+    /// The further load of its leader.
+    pub leader_load: u64,
     /// Whether it cannot move, such as for lack of a leader. It still counts as load.
     pub is_pinned: bool,
 }
@@ -44,8 +72,8 @@ pub struct Partition {
 /// The purpose of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Goal {
-    /// Even bytes and counts of replicas and of preferred leaders, each partition in as many racks
-    /// as possible. Differences within a tenth of the mean start no move.
+    /// Each partition in as many racks as possible; then even load; then even bytes and counts of
+    /// replicas and of preferred leaders. Differences within a tenth of the mean start no move.
     Balance,
     /// No replica on this broker, which may be dead or unregistered.
     Evacuate(BrokerId),
@@ -65,6 +93,23 @@ pub struct Move {
     pub partition: usize,
     /// The preferred leader comes first.
     pub replicas: Vec<BrokerId>,
+    /// The highest purpose that it serves.
+    pub cause: Cause,
+}
+
+/// The purposes of moves, the highest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Cause {
+    /// A replica must leave its broker, or the replication factor changes.
+    Required,
+    /// More racks.
+    Racks,
+    /// Even load.
+    Load,
+    /// Even use of the disks.
+    Bytes,
+    /// Even numbers.
+    Count,
 }
 
 /// The available brokers cannot hold a partition's replicas.
@@ -87,11 +132,22 @@ pub fn plan(
     partitions: &[Partition],
     goal: Goal,
 ) -> Result<Vec<Move>, TooFewBrokers> {
-    let (mut layout, order) = Layout::new(brokers, partitions, goal);
+    let (mut layout, order) = Layout::new(
+        brokers,
+        partitions,
+        |id| goal == Goal::Evacuate(id),
+        |partition, is_registered| match goal {
+            Goal::Balance => is_registered,
+            Goal::Evacuate(broker) => partition.replicas.contains(&broker),
+            Goal::Factor { topic, factor } => {
+                partition.topic == topic && partition.replicas.len() != factor
+            }
+        },
+    );
     match goal {
         Goal::Balance => {
             required::fix_racks(&mut layout, &order);
-            spread::even_out(&mut layout, &order, Subject::Replicas);
+            spread::even_out(&mut layout, &order, Subject::Replicas, Thresholds::COMMAND);
         }
         Goal::Evacuate(_) => required::resize(&mut layout, &order, None)?,
         Goal::Factor { factor, .. } => {
@@ -99,7 +155,7 @@ pub fn plan(
             required::resize(&mut layout, &order, Some(factor))?;
         }
     }
-    spread::even_out(&mut layout, &order, Subject::Leaders);
+    spread::even_out(&mut layout, &order, Subject::Leaders, Thresholds::COMMAND);
     Ok(layout.moves())
 }
 

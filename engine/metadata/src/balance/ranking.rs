@@ -57,8 +57,16 @@ impl Ranking {
         self.heads.iter().map(|((load, _), rack)| (*load, *rack))
     }
 
-    /// The least loaded brokers of a rack that have none of these replicas.
-    pub(super) fn free_in(&self, rack: usize, replicas: &[usize]) -> impl Iterator<Item = Rank> {
-        self.racks[rack].iter().copied().filter(|(_, node)| !replicas.contains(node)).take(BROKERS)
+    /// The least loaded brokers of a rack that have no replica of a partition, and room for one.
+    pub(super) fn free_in(
+        &self,
+        rack: usize,
+        layout: &Layout<'_>,
+        partition: usize,
+    ) -> impl Iterator<Item = Rank> {
+        let is_free = move |(_, node): &Rank| {
+            !layout.replicas[partition].contains(node) && layout.has_room(*node, partition)
+        };
+        self.racks[rack].iter().copied().filter(is_free).take(BROKERS)
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 
-use super::{Broker, Goal, Move, Partition, TooFewBrokers, plan};
+use super::{Broker, Goal, Move, Partition, Resources, TooFewBrokers, plan};
 use crate::metadata::record::BrokerId;
 
 const GIB: u64 = 1 << 30;
@@ -16,6 +16,7 @@ fn brokers(racks: &str) -> Vec<Broker> {
         id: BrokerId(id),
         rack: rack.is_alphabetic().then(|| rack.to_lowercase().to_string()),
         is_available: !rack.is_uppercase() && rack != '!',
+        resources: Resources::default(),
     };
     (1..).zip(racks.chars()).map(broker).collect()
 }
@@ -32,6 +33,7 @@ fn partitions(text: &str) -> Vec<Partition> {
             out_of_sync: ids(out_of_sync),
             bytes: gib.parse::<u64>().expect("a size") * GIB,
             is_pinned: replicas.ends_with('*'),
+            ..Partition::default()
         }
     };
     text.split_whitespace().map(partition).collect()
@@ -287,7 +289,7 @@ proptest! {
             return Ok(());
         };
         let known: BTreeMap<_, _> = brokers.iter().map(|one| (one.id, one.is_available)).collect();
-        for Move { partition, replicas } in &moves {
+        for Move { partition, replicas, .. } in &moves {
             let old = &before[*partition];
             prop_assert!(!old.is_pinned);
             prop_assert_eq!(replicas.iter().collect::<BTreeSet<_>>().len(), replicas.len());

@@ -72,6 +72,7 @@ fn input(survey: &Survey, goal: Goal<'_>) -> (Vec<balance::Broker>, Vec<balance:
         id: BrokerId(*id),
         rack: broker.rack.clone(),
         is_available: available.contains(id),
+        resources: balance::Resources::default(),
     });
     let mut partitions = Vec::new();
     for (number, topic) in survey.topics.iter().enumerate() {
@@ -85,6 +86,7 @@ fn input(survey: &Survey, goal: Goal<'_>) -> (Vec<balance::Broker>, Vec<balance:
                 bytes: survey.bytes(&topic.name, partition),
                 is_pinned: partition.leader.is_none()
                     || (goal == Goal::Balance && target.iter().any(|id| cordoned.contains(id))),
+                ..balance::Partition::default()
             });
         }
     }
