@@ -118,6 +118,7 @@ async fn send_heartbeats(host: Host) {
                     log_ends: Vec::new(),
                     fitness: Default::default(),
                     report: None,
+                    timings: Default::default(),
                     offline_directories: Vec::new(),
                     cordoned_directories: None,
                 };

@@ -57,6 +57,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "transaction",
             "group",
             "log",
+            "autopilot",
             "settings",
             "placement",
             "metadata",

@@ -241,6 +241,7 @@ impl Driver {
             log_ends: Vec::new(),
             fitness: Default::default(),
             report: None,
+            timings: Default::default(),
             offline_directories: Vec::new(),
             cordoned_directories: Some(Vec::new()),
         };

@@ -49,6 +49,8 @@ pub enum Path {
     Rebuild,
     /// A broker has found that it cannot fetch from an unfenced one.
     LinkBroken,
+    /// A broker that was sidelined as slow has returned.
+    SidelinedReturn,
     /// A fetch was sent on a catch-up lane.
     CatchUpFetch,
     /// A leader had evicted a fetch session.

@@ -7,6 +7,7 @@ use super::links::HalfBroken;
 use super::network::{CLIENTS, Weather};
 use super::quorum::QuorumFault;
 use super::rollback::Loss;
+use super::slowness::Slowness;
 use super::{Action, Cluster};
 use crate::sim::scenario::{Errors, Faults};
 use crate::sim::world::Step;
@@ -43,6 +44,8 @@ pub(super) enum Fault {
     DamagedFile,
     /// A follower is cut off. Once it lacks uploaded records, its leader is killed or isolated.
     StaleLeader,
+    /// Only under Corelog's controllers.
+    Slow(Slowness),
 }
 
 impl Fault {
@@ -88,6 +91,7 @@ impl Cluster {
             }
             Fault::DamagedFile => self.damage_files(id),
             Fault::StaleLeader => self.favour_stale_follower(),
+            Fault::Slow(kind) => self.slow_down(kind, id),
             Fault::Stop => self.stop(id),
             Fault::Pause => self.broker(id).freeze = Freeze::Process,
             Fault::HungDisk => self.broker(id).freeze = Freeze::Disk,
@@ -182,6 +186,7 @@ impl Cluster {
         self.env.trace.note(self.env.now, "heal", &[], &());
         (self.is_healed, self.network.weather) = (true, Weather::CALM);
         self.network.half_broken.clear();
+        self.network.slow = None;
         self.env.tiering.iter_mut().for_each(|tiering| tiering.heal());
         self.restore(None);
         if let Some(quorum) = self.controller.quorum() {

@@ -2,7 +2,8 @@
 //! controllers, a network, clients and faults. After the faults everything is healed, and the
 //! cluster must come to rest. `docs/design/simulator.md` lists the checks.
 //!
-//! - `plan`, `share`: the choices of a seed; `faults`, `rollback`, `salvage`: their execution
+//! - `plan`, `share`: the choices of a seed; `faults`, `rollback`, `salvage`, `slowness`: their
+//!   execution
 //! - `broker`: a process and its machine; `arrivals`, `front`, `sessions`, `errors`: its handlers
 //! - `controllers`: either `quorum`, which runs Corelog's, or `controller`, a model of Kafka's
 //! - `reclaims`: the operator's remedy for a leader that differs from the object store
@@ -33,6 +34,7 @@ mod salvage;
 mod scripted;
 mod sessions;
 mod share;
+mod slowness;
 #[cfg(test)]
 mod tests;
 
@@ -92,6 +94,8 @@ enum Action {
     Fault,
     Rollback(rollback::Rollback),
     Repair(BrokerId),
+    /// The slow broker freezes, or goes on.
+    Stutter(slowness::Slow, bool),
     Cut(Vec<(BrokerId, BrokerId)>),
     Restore(Vec<(BrokerId, BrokerId)>),
 }
@@ -139,6 +143,7 @@ impl Cluster {
         let plan = if workloads.has_tiers { plan.with_tiers(seed) } else { plan };
         // Not with damage, which needs two copies even after a reassignment to two replicas.
         let plan = if matches!(seed % 8, 1 | 3 | 4) { plan.with_default_minimum() } else { plan };
+        let plan = if seed % 7 == 4 { plan.with_slow_brokers(seed) } else { plan };
         let mut cluster = Cluster::with_plan(plan, (seed, setup), detail);
         cluster.env.tiering = workloads.has_tiers.then(|| Tiering::new(seed, TIERING_PACE_MS));
         cluster
@@ -226,6 +231,7 @@ impl Cluster {
             }
             Action::Fault => self.inject()?,
             Action::Repair(id) => self.repair(id),
+            Action::Stutter(slow, freezes) => self.stutter(slow, freezes)?,
             Action::Cut(links) if !self.is_healed => self.network.cut(&links),
             Action::Restore(links) => self.restore(Some(&links)),
             Action::Stop(..) | Action::Kill(..) | Action::Refetch(..) | Action::Cut(_) => {}

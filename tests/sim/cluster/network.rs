@@ -14,6 +14,7 @@ use corelog_core::metadata::record::BrokerId;
 use super::arrivals::Arrivals;
 use super::front::{Ask, Response};
 use super::links::HalfBroken;
+use super::slowness::Slow;
 use super::{Action, Cluster, Path, Timer, ensure};
 use crate::sim::rng::Rng;
 use crate::sim::world::Step;
@@ -89,6 +90,7 @@ pub(super) struct Network {
     cuts: BTreeSet<(BrokerId, BrokerId)>,
     /// By the host that connects, and the host that accepts.
     pub(super) half_broken: BTreeMap<(BrokerId, BrokerId), HalfBroken>,
+    pub(super) slow: Option<Slow>,
     /// Packets that TCP retransmits when their link is back.
     held: Vec<Action>,
 }
@@ -132,6 +134,7 @@ impl Network {
             arrivals,
             cuts,
             half_broken,
+            slow: None,
             held,
         }
     }
@@ -176,7 +179,8 @@ impl Cluster {
         let Some(Connection { start, home, .. }) = self.connect(call, caller, to) else {
             return Ok(call);
         };
-        let mut delay = self.network.delay();
+        let mut delay =
+            self.network.delay() + self.network.slow.map_or(0, |it| it.delay_us(from, to));
         if self.network.rng.one_in(self.network.weather.resets) {
             self.reset(call);
             if self.network.rng.one_in(2) {
@@ -265,7 +269,8 @@ impl Cluster {
             if let Some(connection) = self.network.connections.get(&awaited.caller) {
                 self.network.arrivals.on_response(connection.home, self.env.now);
             }
-            let delay = self.network.delay();
+            let slow = self.network.slow.map(|it| it.delay_us(awaited.to, awaited.caller.host()));
+            let delay = self.network.delay() + slow.unwrap_or(0);
             self.after(delay, Action::Response(call, Box::new(response)));
         }
     }

@@ -68,6 +68,7 @@ impl Cluster {
         for number in 0..self.clients.count() {
             self.after(0, Action::Client(number));
         }
+        self.begin_slowly()?;
         let first_fault = self.env.rng.faults.below(1_500_000);
         self.after(first_fault, Action::Fault);
         self.run_until(self.plan.heal_at)?;

@@ -44,6 +44,7 @@ fn a_few_seeds_reach_the_rare_paths() {
         Path::SecondActivation,
         Path::StandbySnapshot,
         Path::HandOver,
+        Path::SidelinedReturn,
         Path::VoterChange,
         Path::Recovery,
         Path::SegmentPatched,

@@ -5,6 +5,7 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use crate::autopilot::slow::Effort;
 use crate::id::{LeaderEpoch, TopicPartition};
 use crate::io::disk::Health;
 use crate::io::failure::Failure;
@@ -39,10 +40,12 @@ pub struct MembershipSetup {
 /// One message.
 #[derive(Clone, Debug)]
 pub enum LifecycleMessage {
-    /// Shard 0 asks for a `Report`.
+    /// Shard 0 asks for a `Report` and an `Effort`.
     Probe,
     /// The state of the sender's disk, after a probe or a change (to shard 0).
     Report(DiskState),
+    /// The sender's traffic and the speed of its disk, after a probe (to shard 0).
+    Effort(Effort),
     /// A partition of the sender has gone offline, or an offline one is removed (to shard 0).
     Partition(TopicPartition, Health),
     /// Shard 0 asks for the `LogEnds` of partitions that have no leader in these epochs.

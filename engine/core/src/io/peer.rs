@@ -12,6 +12,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::autopilot::report::Report;
+use crate::autopilot::slow::Timings;
 use crate::file::SnapshotId;
 use crate::id::{BrokerEpoch, EffectId, LeaderEpoch, Offset, ProducerId, TopicPartition};
 use crate::io::dead_letters::RemoteAppend;
@@ -60,6 +61,8 @@ pub enum Channel {
     Lane(BrokerId, LaneClass),
     /// Tests of the link to a broker that has left fetches without a response.
     Probe(BrokerId),
+    /// Empty fetches that time the responses of a broker.
+    Ping(BrokerId),
     /// Transaction markers for a leader.
     Markers(BrokerId),
     /// Questions for high watermarks, for the lag of share groups.
@@ -83,6 +86,7 @@ impl Channel {
             Observer | Heartbeat | Controller | Directories | Forwarding => None,
             Channel::Lane(id, _)
             | Channel::Probe(id)
+            | Channel::Ping(id)
             | Channel::Markers(id)
             | Channel::Lag(id)
             | Channel::DeadLetters(id)
@@ -359,6 +363,8 @@ pub struct Heartbeat {
     pub fitness: Fitness,
     /// Its latest report, unless this controller has that already.
     pub report: Option<Arc<Report>>,
+    /// The speed of its peers and of its disks.
+    pub timings: Timings,
     /// Its failed directories.
     pub offline_directories: Vec<DirectoryId>,
     /// Its cordoned directories; `None` until it has caught up.

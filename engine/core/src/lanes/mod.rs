@@ -190,6 +190,11 @@ impl Lanes {
         self.is_stopped = true;
     }
 
+    /// Whether any follower lacks committed records.
+    pub(crate) fn is_catching_up(&self) -> bool {
+        !self.lags.is_empty()
+    }
+
     pub(crate) fn facts(&self) -> FollowerFacts {
         let failing = self.lanes.iter().filter(|(_, lane)| lane.failures > 1);
         let leaders: BTreeSet<_> = failing.map(|(key, _)| key.leader).collect();

@@ -164,7 +164,8 @@ impl Links {
                 if let Some(address) = address.filter(|_| link.probe.is_none()).cloned() {
                     // A link on which a login takes long must be able to recover.
                     let ms = if link.is_reported() { session_ms } else { patience_ms(session_ms) };
-                    let id = cx.send_to_peer(Channel::Probe(*peer), address.clone(), ms, probe(cx));
+                    let request = probe(PROBE_PARTITIONS, cx);
+                    let id = cx.send_to_peer(Channel::Probe(*peer), address.clone(), ms, request);
                     link.probe = Some((id, now, address));
                 }
             }
@@ -236,7 +237,8 @@ impl Links {
     }
 }
 
-fn probe(cx: &Context<'_>) -> PeerRequest {
+/// A fetch that any broker answers at once, and without its disk.
+pub(super) fn probe(partitions: u32, cx: &Context<'_>) -> PeerRequest {
     let part = |index| ReplicaFetchPart {
         partition: TopicPartition { topic: PROBE_TOPIC, index: PartitionIndex(index) },
         epoch: LeaderEpoch(0),
@@ -252,7 +254,7 @@ fn probe(cx: &Context<'_>) -> PeerRequest {
         max_bytes: 0,
         session_id: 0,
         session_epoch: -1,
-        parts: (0..PROBE_PARTITIONS).map(part).collect(),
+        parts: (0..partitions).map(part).collect(),
         forgotten: Vec::new(),
     })
 }

@@ -5,6 +5,7 @@
 //! - `backups`: the brokers that cannot save their partitions
 //! - `watch`: each shard's own disk; `health`: all shards, and whether to ask for fencing
 //! - `links`: the brokers that this one cannot fetch from
+//! - `pings`, `effort`: the speed of its peers and of its disks, by which slow brokers are found
 //! - `directories`: the directory of each replica; `survey`: one pass over all replicas
 //! - `log_ends`: the reports by which the controller elects where no replica has stayed in sync
 //! - `report`: the loads and disks, for the autopilot
@@ -12,11 +13,13 @@
 mod admission;
 mod backups;
 mod directories;
+mod effort;
 mod health;
 mod leaving;
 mod links;
 mod log_ends;
 mod membership;
+mod pings;
 mod report;
 mod survey;
 #[cfg(test)]
@@ -29,6 +32,7 @@ use std::mem;
 use std::sync::Arc;
 
 use crate::autopilot::report::Report;
+use crate::autopilot::slow::{Effort, Timings};
 use crate::finding::Finding;
 use crate::id::{CallId, EffectId, Instant, ShardId, Ticket, TopicPartition};
 use crate::io::context::Context;
@@ -54,6 +58,7 @@ use health::ShardHealth;
 use links::Links;
 use log_ends::LogEnds;
 use membership::{Membership, View};
+use pings::Pings;
 use report::Outgoing;
 
 pub(crate) use log_ends::find_log_ends;
@@ -117,6 +122,9 @@ pub(crate) struct Lifecycle {
     membership: Membership,
     health: ShardHealth,
     links: Links,
+    pings: Pings,
+    /// The latest of each shard.
+    efforts: Vec<Effort>,
     /// The partitions that another replica should lead.
     declined: BTreeSet<TopicPartition>,
     replica_memory: Option<u64>,
@@ -150,6 +158,8 @@ impl Lifecycle {
             ),
             health: ShardHealth::new(settings, setup.shards),
             links: Links::new(settings),
+            pings: Pings::new(settings),
+            efforts: vec![Effort::default(); usize::from(setup.shards)],
             declined: BTreeSet::new(),
             replica_memory: setup.limits.cluster.as_ref()?.replica_memory,
             has_backups: setup.limits.remote.is_some_and(|it| it.backup_interval_ms.is_some()),
@@ -165,8 +175,8 @@ impl Lifecycle {
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
-        let probe = self.links.next_deadline().filter(|_| !self.membership.has_left());
-        self.step.wake.into_iter().chain(probe).min()
+        let probes = self.links.next_deadline().into_iter().chain(self.pings.next_deadline());
+        probes.filter(|_| !self.membership.has_left()).chain(self.step.wake).min()
     }
 
     pub(crate) fn links(&self) -> &Links {
@@ -175,6 +185,28 @@ impl Lifecycle {
 
     pub(crate) fn links_mut(&mut self) -> &mut Links {
         &mut self.links
+    }
+
+    pub(crate) fn pings(&self) -> &Pings {
+        &self.pings
+    }
+
+    pub(crate) fn pings_mut(&mut self) -> &mut Pings {
+        &mut self.pings
+    }
+
+    pub(crate) fn on_effort(&mut self, from: ShardId, effort: Effort) {
+        self.efforts[usize::from(from.0)] = effort;
+    }
+
+    /// The measurements for a heartbeat. Shard 0 is probed only here, for the next one.
+    fn timings(&mut self, cx: &mut Context<'_>) -> Timings {
+        if !self.pings.start(cx) {
+            return Timings::default();
+        }
+        cx.send(METADATA_SHARD, Message::Lifecycle(LifecycleMessage::Probe));
+        let effort = self.efforts.iter().copied().reduce(Effort::and);
+        Timings { delays: self.pings.delays(), effort }
     }
 
     pub(crate) fn decline(&mut self, partition: TopicPartition, is_declined: bool) {
@@ -303,6 +335,7 @@ impl Lifecycle {
         if !self.membership.has_left() {
             self.decide(image, observer, partitions, cx, &mut step);
             self.links.advance(cx);
+            self.pings.advance(cx);
         }
         if self.membership.has_left() {
             if !self.tickets.is_empty() && self.membership.store_before_stop(&mut step) {
@@ -384,6 +417,7 @@ impl Lifecycle {
                 if let PeerRequest::Heartbeat(heartbeat) = &mut request {
                     heartbeat.fitness = self.fitness(cx);
                     heartbeat.report = self.report.send(cx.now.instant);
+                    heartbeat.timings = self.timings(cx);
                     self.log_ends.on_sent(&heartbeat.log_ends);
                 }
                 self.request = Some(cx.send_to_peer(Channel::Heartbeat, to, timeout_ms, request));

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::autopilot::slow::Effort;
 use crate::finding::{Finding, Findings};
 use crate::id::{EffectId, Instant, TopicPartition};
 use crate::io::context::Context;
@@ -10,6 +11,7 @@ use crate::io::effect::{Durability, FileAction};
 use crate::io::lifecycle::{DiskState, LifecycleMessage};
 use crate::io::message::{METADATA_SHARD, Message};
 use crate::io::setup::ShardSetup;
+use crate::lifecycle::effort::EffortMeter;
 use crate::log::ReadError;
 use crate::partition::Partitions;
 use crate::storage::Storage;
@@ -18,8 +20,9 @@ use crate::storage::Storage;
 #[derive(Debug)]
 pub(crate) struct Watch {
     timeout_ms: u64,
-    /// Journal writes and durable segment writes in flight, oldest first.
-    writes: Vec<(EffectId, Instant)>,
+    /// Journal writes and durable segment writes in flight, oldest first, with their bytes.
+    writes: Vec<(EffectId, Instant, u64)>,
+    effort: EffortMeter,
     /// The same of barriers. A barrier also waits for other programs' writes to the file system, so
     /// its time counts only while the shard holds back appends.
     barriers: Vec<(EffectId, Instant)>,
@@ -41,6 +44,7 @@ impl Watch {
         Some(Watch {
             timeout_ms: settings.disk_hang_timeout_ms,
             writes: Vec::new(),
+            effort: EffortMeter::default(),
             barriers: Vec::new(),
             pressed_since: None,
             is_barrier_slow: false,
@@ -55,7 +59,7 @@ impl Watch {
     }
 
     fn hangs_at(&self) -> Option<Instant> {
-        let write = self.writes.first().map(|(_, since)| *since);
+        let write = self.writes.first().map(|(_, since, _)| *since);
         let barrier = self.barriers.first().zip(self.pressed_since);
         let barrier = barrier.map(|((_, since), pressed)| pressed.max(*since));
         write.into_iter().chain(barrier).min().map(|since| since.plus_ms(self.timeout_ms))
@@ -75,20 +79,22 @@ impl Watch {
     /// Notes the writes of this turn, and reports a change of the disk's state.
     pub(crate) fn end_of_turn(&mut self, storage: &Storage, cx: &mut Context<'_>) {
         let (now, seen) = (cx.now.instant, self.newest);
-        let journal = cx.fx.journal.iter().map(|write| write.id);
+        let journal = cx.fx.journal.iter().map(|write| (write.id, write.bytes.len()));
         let direct =
             cx.fx.segments.iter().filter(|write| write.durability != Durability::AtBarrier);
         let barriers = cx.fx.files.iter().filter(|file| matches!(file.action, FileAction::Barrier));
-        let ids = journal.chain(direct.map(|write| write.id));
-        for id in ids.filter(|id| *id > seen) {
-            self.writes.push((id, now));
+        let direct = direct.map(|write| (write.id, write.bytes.iter().map(|it| it.len()).sum()));
+        for (id, bytes) in journal.chain(direct).filter(|(id, _)| *id > seen) {
+            self.writes.push((id, now, bytes as u64));
             self.newest = self.newest.max(id);
         }
         for id in barriers.map(|file| file.id).filter(|id| *id > seen) {
             self.barriers.push((id, now));
             self.newest = self.newest.max(id);
         }
-        self.writes.retain(|(id, _)| storage.label(*id).is_some());
+        for (_, since, bytes) in self.writes.extract_if(.., |it| storage.label(it.0).is_none()) {
+            self.effort.count_write(bytes, since, now);
+        }
         self.barriers.retain(|(id, _)| storage.label(*id).is_some());
         let barrier_ms = self.barriers.first().map(|(_, since)| now.ms_since(*since));
         self.is_barrier_slow = barrier_ms.is_some_and(|ms| ms >= self.timeout_ms);
@@ -104,7 +110,25 @@ impl Watch {
         }
     }
 
-    pub(crate) fn report(&self, cx: &mut Context<'_>) {
+    pub(crate) fn count_request(&mut self) {
+        self.effort.count_request();
+    }
+
+    pub(crate) fn on_probe(
+        &mut self,
+        storage: &Storage,
+        is_catching_up: bool,
+        cx: &mut Context<'_>,
+    ) {
+        self.report(cx);
+        let now = cx.now.instant;
+        let write_us = self.effort.write_us(!self.writes.is_empty(), now);
+        let traffic = self.effort.traffic(storage.consumed(), now);
+        let effort = Effort { write_us, traffic, is_catching_up };
+        cx.send(METADATA_SHARD, Message::Lifecycle(LifecycleMessage::Effort(effort)));
+    }
+
+    fn report(&self, cx: &mut Context<'_>) {
         cx.send(METADATA_SHARD, Message::Lifecycle(LifecycleMessage::Report(self.reported)));
     }
 

@@ -168,6 +168,7 @@ fn serve(
                 leaderless_ms: cx.node.leaderless_since.map_or(0, |at| cx.now.instant.ms_since(at)),
                 voters: cx.node.voters.clone(),
                 image: cx.node.image.clone(),
+                slow_brokers: leadership.as_ref().map_or(0, Leadership::slow_brokers),
                 counters: cx.node.counters,
             };
             cx.respond(call, Ok(Response::Status(Box::new(status))));

@@ -21,7 +21,7 @@ pub enum ControllerNotice {
     Resigned(LeaderEpoch),
     /// It has taken no event for so many milliseconds.
     Stalled(u64),
-    /// It hands the quorum's leadership over, because it is drained.
+    /// It hands the quorum's leadership over, because it is drained or sidelined.
     HandingOver,
     /// No other node's broker has reached the controller for so many milliseconds.
     Unreachable(u64),
@@ -29,6 +29,8 @@ pub enum ControllerNotice {
     Voters(Vec<BrokerId>),
     /// It has taken over the metadata of this single node.
     Grown(BrokerId),
+    /// A sentence about a slow broker, or about its return.
+    Slowness(Severity, String),
     /// A broker's state has changed.
     Broker(BrokerId, BrokerNotice),
     /// Partitions have changed.
@@ -88,6 +90,7 @@ impl ControllerNotice {
         match self {
             Self::Broker(_, notice) => notice.severity(),
             Self::Partitions(notice) => notice.severity(),
+            Self::Slowness(severity, _) => *severity,
             Self::Active(_)
             | Self::Resigned(_)
             | Self::HandingOver
@@ -136,9 +139,9 @@ impl fmt::Display for ControllerNotice {
                 "the controller was paused or busy for {ms} ms; broker sessions are extended by \
                  that time"
             ),
-            Self::HandingOver => {
-                f.write_str("this node is drained, and hands the quorum's leadership over")
-            }
+            Self::HandingOver => f.write_str(
+                "this node is drained or sidelined, and hands the quorum's leadership over",
+            ),
             Self::Unreachable(ms) => write!(
                 f,
                 "no broker of another node has reached this controller for {ms} ms, so it tries \
@@ -153,6 +156,7 @@ impl fmt::Display for ControllerNotice {
             }
             Self::Broker(id, notice) => write!(f, "broker {} {notice}", id.0),
             Self::Partitions(notice) => notice.fmt(f),
+            Self::Slowness(_, text) => f.write_str(text),
             Self::Overloaded(limit) => write!(
                 f,
                 "the controller refuses requests, because {limit} are waiting; check the voters' \

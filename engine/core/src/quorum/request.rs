@@ -236,6 +236,8 @@ pub struct ControllerStatus {
     pub voters: VoterSet,
     /// The committed metadata; empty until then.
     pub image: Arc<Image>,
+    /// The brokers that it has named as slow, or that are sidelined; 0 unless it leads.
+    pub slow_brokers: usize,
     /// Events since the start of this process.
     pub counters: ControllerCounters,
 }

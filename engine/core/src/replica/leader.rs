@@ -15,7 +15,7 @@ use crate::metadata::image::PartitionState;
 use crate::metadata::record::{BrokerId, LeaderRecovery};
 use crate::metadata::replica_defaults;
 use crate::replica::presence::Presence;
-use crate::replica::progress::{FollowerFetch, Progress};
+use crate::replica::progress::{FollowerFetch, Progress, Standing};
 use crate::replica::view::View;
 
 /// Milliseconds between a failed proposal and the next one.
@@ -109,6 +109,7 @@ impl Leader {
         }
         self.followers.iter_mut().for_each(|one| one.is_lost = lost.contains(&one.id));
         self.adding = state.adding.len() as u16;
+        self.update_standings(state, view);
         // The reason for a refusal may be gone.
         self.backoff_until = Instant::default();
         // The controller may still accept a proposal that names the current partition epoch.
@@ -121,6 +122,34 @@ impl Leader {
             }
         }
         self.commit(state.isr, state.epochs.partition, decided, view)
+    }
+
+    /// A reassignment waits for the replicas that it adds, and if it lowers their number, for all
+    /// that it keeps. Those must get into the ISR even if they are slow.
+    fn update_standings(&mut self, state: &PartitionState<'_>, view: &View<'_>) {
+        let shrinks = state.adding.len() < state.removing.len();
+        let is_awaited =
+            |id| state.adding.contains(&id) || shrinks && !state.removing.contains(&id);
+        let sidelined = view.brokers.sidelined().filter(|id| !is_awaited(*id));
+        for follower in &mut self.followers {
+            follower.standing = match sidelined {
+                Some(id) if id == follower.id => Standing::Sidelined,
+                Some(_) if view.brokers.is_drained(follower.id) => Standing::Drained,
+                _ => Standing::Usual,
+            };
+        }
+    }
+
+    /// Whether a follower is sidelined, and the ISR has two members and its minimum without it.
+    fn is_spare(&self, follower: &Progress, view: &View<'_>) -> bool {
+        let counts = |one: &&Progress| one.is_in_isr && one.standing == Standing::Usual;
+        follower.standing == Standing::Sidelined
+            && 1 + self.followers.iter().filter(counts).count() >= self.min_isr(view).max(2).into()
+    }
+
+    fn spare_member(&self, view: &View<'_>) -> Option<BrokerId> {
+        let mut members = self.followers.iter().filter(|follower| follower.is_in_isr);
+        members.find(|follower| self.is_spare(follower, view)).map(|follower| follower.id)
     }
 
     fn commit(
@@ -273,6 +302,7 @@ impl Leader {
                 || follower.is_caught_up(view)
                     && follower.is_eligible(view)
                     && !follower.is_held(view)
+                    && !self.is_spare(follower, view)
         });
         let offsets = awaited.map(|follower| follower.offset().unwrap_or(view.high));
         offsets.fold(view.durable, Offset::min).max(view.high)
@@ -296,7 +326,8 @@ impl Leader {
 
     /// Proposes to add a follower that has just fetched, if it has every committed record.
     pub(crate) fn expand(&mut self, id: BrokerId, view: &View<'_>) -> Option<IsrChange> {
-        let follower = self.follower(id).filter(|follower| !follower.is_in_isr)?;
+        let follower =
+            self.follower(id).filter(|one| !one.is_in_isr && !self.is_spare(one, view))?;
         // The previous leader may have committed everything below the epoch's start (KAFKA-7128).
         let has_committed = follower.offset()? >= view.high.max(self.epoch_start);
         // A high watermark that stands still says nothing about lag (KAFKA-19996).
@@ -344,7 +375,8 @@ impl Leader {
             _ => None,
         });
         let resend = self.pending.as_ref().filter(|one| one.is_due).map(|_| self.backoff_until);
-        let at = lags.chain(resend).min()?.max(view.now);
+        let spare = self.spare_member(view).filter(|_| self.pending.is_none());
+        let at = lags.chain(resend).chain(spare.map(|_| self.backoff_until)).min()?.max(view.now);
         self.timer.is_none_or(|timer| at < timer).then(|| *self.timer.insert(at))
     }
 
@@ -354,7 +386,7 @@ impl Leader {
     }
 
     /// The timer that was set for `at` has expired. Proposes to remove the followers that lag, or
-    /// repeats a failed proposal.
+    /// else a sidelined one, or repeats a failed proposal.
     pub(crate) fn on_timer(&mut self, at: Instant, view: &View<'_>) -> Option<IsrChange> {
         self.timer.take_if(|timer| *timer == at)?;
         if let Some(pending) = &mut self.pending {
@@ -363,7 +395,8 @@ impl Leader {
             return is_sent.then(|| pending.change.clone());
         }
         if self.followers.iter().all(|one| !one.is_in_isr || one.is_caught_up(view)) {
-            return None;
+            let spare = self.spare_member(view)?;
+            return self.propose(|follower| follower.is_in_isr && follower.id != spare, view);
         }
         self.propose(|follower| follower.is_in_isr && follower.is_caught_up(view), view)
     }

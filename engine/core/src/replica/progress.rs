@@ -23,6 +23,16 @@ struct LastFetch {
     leader_end: Offset,
 }
 
+/// A follower's part in the decision whether the ISR needs a sidelined broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Standing {
+    Usual,
+    /// It is in the ISR only if the other members are too few.
+    Sidelined,
+    /// It is about to stop, so it does not count among those members.
+    Drained,
+}
+
 /// One follower.
 #[derive(Clone, Debug)]
 pub(super) struct Progress {
@@ -30,6 +40,7 @@ pub(super) struct Progress {
     pub(super) is_in_isr: bool,
     /// Whether its broker has reported the replica's directory as lost (KIP-858).
     pub(super) is_lost: bool,
+    pub(super) standing: Standing,
     /// The last time at which the leader had no record that the follower has not fetched since.
     pub(super) caught_up_at: Option<Instant>,
     /// When it may join the ISR again, if the controller has removed it over a broken link.
@@ -48,6 +59,7 @@ impl Progress {
             id,
             is_in_isr: false,
             is_lost: false,
+            standing: Standing::Usual,
             caught_up_at: None,
             held_until: None,
             last: None,

@@ -4,15 +4,29 @@ use crate::id::{BrokerEpoch, Instant, Offset};
 use crate::metadata::Image;
 use crate::metadata::image::RegisteredBroker;
 use crate::metadata::record::BrokerId;
+use crate::settings::controller::drained_nodes;
 
 /// The registered brokers.
 pub(crate) trait Brokers {
     fn get(&self, id: BrokerId) -> Option<&RegisteredBroker>;
+
+    /// The broker that is sidelined as slow.
+    fn sidelined(&self) -> Option<BrokerId>;
+
+    fn is_drained(&self, id: BrokerId) -> bool;
 }
 
 impl Brokers for Image {
     fn get(&self, id: BrokerId) -> Option<&RegisteredBroker> {
         self.broker(id)
+    }
+
+    fn sidelined(&self) -> Option<BrokerId> {
+        Image::sidelined(self)
+    }
+
+    fn is_drained(&self, id: BrokerId) -> bool {
+        drained_nodes(self).contains(&id)
     }
 }
 

@@ -24,7 +24,7 @@ impl Shard {
         changes.into_iter().for_each(|change| self.apply(change, cx));
         let Some(delta) = applied else { return };
         self.apply_limits(cx);
-        if delta.changes_brokers(&before) {
+        if delta.changes_brokers(&before) || delta.image.sidelined() != before.sidelined() {
             self.assume_roles(cx);
         }
         if delta.removes_topics() {

@@ -24,7 +24,13 @@ impl Shard {
     ) {
         let now = cx.now.instant;
         match message {
-            LifecycleMessage::Probe => self.watch.iter().for_each(|watch| watch.report(cx)),
+            LifecycleMessage::Probe => {
+                if let Some(watch) = &mut self.watch {
+                    let is_catching_up = self.lanes.is_catching_up();
+                    watch.on_probe(self.partitions.storage(), is_catching_up, cx);
+                }
+            }
+            LifecycleMessage::Effort(effort) => self.lifecycle().on_effort(from, effort),
             LifecycleMessage::Report(state) => self.lifecycle().on_report(from, state, now),
             LifecycleMessage::Partition(partition, health) => {
                 self.lifecycle().on_partition(partition, health, now);

@@ -208,6 +208,7 @@ impl Shard {
             }
             Event::Request(ticket, request) => {
                 assert!(!cx.is_fenced, "a request has come before the broker is registered");
+                shard.watch.iter_mut().for_each(Watch::count_request);
                 shard.partitions.note_presence(&request, cx);
                 shard.home.on_request(ticket, request, &shard.partitions, cx);
             }

@@ -32,6 +32,9 @@ impl Shard {
         } else if let Some(lifecycle) = self.lifecycle.as_mut().filter(|one| one.links().awaits(id))
         {
             lifecycle.links_mut().on_probed(id, result, cx);
+        } else if let Some(lifecycle) = self.lifecycle.as_mut().filter(|one| one.pings().awaits(id))
+        {
+            lifecycle.pings_mut().on_response(id, &result, cx.now.instant);
         } else {
             self.on_coordinator_peer(id, result, cx);
         }

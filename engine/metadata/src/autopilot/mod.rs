@@ -1,6 +1,7 @@
 //! The autopilot, which keeps a cluster replicated, even and fast (docs/design/autopilot.md).
 //!
 //! - [`settings`]: the cluster's configs for it
+//! - [`slow`]: finds and sidelines a slow broker
 //! - [`report`]: what each broker measures
 //! - [`gauge`]: the load of one replica
 //! - [`history`]: the lines that say what it does, and why
@@ -15,4 +16,5 @@ pub mod planner;
 pub mod report;
 pub mod round;
 pub mod settings;
+pub mod slow;
 pub mod space;

@@ -1,7 +1,9 @@
 //! The settings of a controller.
 
-use crate::metadata::Record;
-use crate::metadata::record::Hidden;
+use std::collections::BTreeSet;
+
+use crate::metadata::record::{BrokerId, Hidden};
+use crate::metadata::{Image, Record};
 pub use crate::settings::cluster::{CORELOG_VERSION, SHORT_HEARTBEAT_MS, SHORT_SESSION_MS};
 
 /// The level of `kraft.version`: voters can be added and removed (KIP-853).
@@ -16,6 +18,15 @@ pub const MIN_ISR: &str = "min.insync.replicas";
 /// The config that allows unclean elections, of a topic or as a default.
 pub const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
 
+/// The nodes that lead only where no other broker can. They get new replicas only if other nodes
+/// or racks are too few.
+#[must_use]
+pub fn drained_nodes(image: &Image) -> BTreeSet<BrokerId> {
+    let configs = image.broker_configs(None);
+    let ids = configs.get(DRAINED_NODES).into_iter().flat_map(|list| list.split(','));
+    ids.filter_map(|id| id.trim().parse().ok().map(BrokerId)).collect()
+}
+
 /// How the active controller decides, and when a voter writes a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ControllerSettings {
@@ -29,6 +40,8 @@ pub struct ControllerSettings {
     pub unclean_interval_ms: u64,
     /// `log.comparison.timeout.ms`
     pub comparison_timeout_ms: u64,
+    /// For how long a broker must be slow to be named.
+    pub slow_patience_ms: u64,
     /// `metadata.max.idle.interval.ms`; `None` writes no NoOp.
     pub idle_interval_ms: Option<u64>,
     /// `metadata.log.max.record.bytes.between.snapshots`
@@ -63,6 +76,7 @@ impl Default for ControllerSettings {
             balance_interval_ms: Some(10_000),
             unclean_interval_ms: 300_000,
             comparison_timeout_ms: 30_000,
+            slow_patience_ms: 5_000,
             idle_interval_ms: Some(500),
             snapshot_bytes: 20 << 20,
             snapshot_ms: Some(3_600_000),

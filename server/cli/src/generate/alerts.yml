@@ -115,6 +115,14 @@ groups:
           summary: 'The controller on {{ $labels.instance }} is not a voter'
           description: 'The quorum tolerates one failure less. Its log has the command to add it.'
 
+      - alert: CorelogBrokerSlow
+        expr: max without (instance) (corelog_slow_brokers) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $value }} brokers are slow or sidelined'
+          description: '`corelog cluster status` names them, with the figures and a remedy.'
+
       - alert: CorelogUnderReplicated
         expr: >-
           kafka_server_replicamanager_underreplicatedpartitions > 0

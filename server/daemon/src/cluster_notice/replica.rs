@@ -12,6 +12,13 @@ const CHECK_FOLLOWERS: &str = "check the followers' logs, disks and network";
 
 pub(super) fn words(image: &Image, notice: &ReplicaNotice) -> (Severity, Refusal) {
     let (severity, what, remedy) = match notice {
+        ReplicaNotice::IsrShrunk { partition, removed, isr, .. }
+            if removed.iter().all(|id| image.sidelined() == Some(*id)) =>
+        {
+            let (name, isr, removed) = (name(image, *partition), list(isr), list(removed));
+            let what = format!("the ISR of {name} shrank to {isr}: {removed} is sidelined as slow");
+            (Severity::Info, what, "see `corelog cluster status`")
+        }
         ReplicaNotice::IsrShrunk { partition, removed, isr, min_isr } => {
             let mut what = format!(
                 "the ISR of {} shrank to {}: {} lagged for more than replica.lag.time.max.ms",

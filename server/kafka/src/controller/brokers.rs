@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use corelog_core::autopilot::report::Report;
+use corelog_core::autopilot::slow::{Effort, Timings, WATCHED};
 use corelog_core::id::{BrokerEpoch, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
 use corelog_core::io::fitness::Fitness;
 use corelog_core::io::log_end::{LogEnd, REPORTED_EPOCHS};
@@ -131,6 +132,18 @@ fn fitness(request: &BrokerHeartbeatRequest) -> Fitness {
     }
 }
 
+fn timings(request: &BrokerHeartbeatRequest) -> Timings {
+    let delays = request.peer_delays.iter().take(WATCHED);
+    let delays =
+        delays.filter_map(|one| Some((BrokerId(one.broker_id), one.delay_us.try_into().ok()?)));
+    let effort = u64::try_from(request.traffic).ok().map(|traffic| Effort {
+        write_us: request.write_us.try_into().ok(),
+        traffic,
+        is_catching_up: request.is_catching_up,
+    });
+    Timings { delays: delays.collect(), effort }
+}
+
 fn directories(ids: &[Uuid]) -> Vec<DirectoryId> {
     ids.iter().map(|id| DirectoryId(id.0)).collect()
 }
@@ -149,6 +162,7 @@ impl ControllerHandler for BrokerHeartbeatRequest {
             log_ends: self.log_ends.iter().map(log_end).collect(),
             fitness: fitness(self),
             report: self.report.as_deref().and_then(Report::decode).map(Arc::new),
+            timings: timings(self),
             offline_directories: directories(&self.offline_log_dirs),
             cordoned_directories: self.cordoned_log_dirs.as_deref().map(directories),
         };

@@ -19,7 +19,7 @@ use corelog_wire::messages::assign_replicas_to_dirs::{
     self as assign, AssignReplicasToDirsRequest,
 };
 use corelog_wire::messages::broker_heartbeat::{
-    BrokerHeartbeatRequest, DeclinedTopic, EpochStart, ReplicaLogEnd,
+    BrokerHeartbeatRequest, DeclinedTopic, EpochStart, PeerDelay, ReplicaLogEnd,
 };
 use corelog_wire::messages::broker_registration::{BrokerRegistrationRequest, Feature, Listener};
 use corelog_wire::messages::envelope::EnvelopeRequest;
@@ -104,6 +104,9 @@ impl PeerCall for Heartbeat {
         let fitness = &self.fitness;
         let declined = fitness.declined.iter().map(|one| (Uuid(one.topic.0), wire_index(*one)));
         let topic = |(topic_id, partitions)| DeclinedTopic { topic_id, partitions };
+        let delay =
+            |(id, us): &(BrokerId, u32)| PeerDelay { broker_id: id.0, delay_us: (*us).into() };
+        let effort = self.timings.effort;
         BrokerHeartbeatRequest {
             broker_id: sender.id,
             broker_epoch: self.epoch.0,
@@ -117,6 +120,10 @@ impl PeerCall for Heartbeat {
             stalled_brokers: fitness.stalled.iter().map(|id| id.0).collect(),
             replica_memory_bytes: fitness.replica_memory.map_or(-1, u64::cast_signed),
             report: self.report.as_ref().map(|report| report.encode()),
+            peer_delays: self.timings.delays.iter().map(delay).collect(),
+            write_us: effort.and_then(|it| it.write_us).map_or(-1, i64::from),
+            traffic: effort.map_or(-1, |it| i64::try_from(it.traffic).unwrap_or(i64::MAX)),
+            is_catching_up: effort.is_some_and(|it| it.is_catching_up),
             offline_log_dirs: uuids(&self.offline_directories),
             cordoned_log_dirs: self.cordoned_directories.as_deref().map(uuids),
         }

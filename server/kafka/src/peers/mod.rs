@@ -175,7 +175,7 @@ fn client_id(channel: Channel, broker: i32, shard: ShardId) -> String {
             let fetcher = FETCHERS_PER_SHARD * u32::from(shard.0) + class as u32;
             format!("broker-{broker}-fetcher-{fetcher}")
         }
-        Channel::Probe(_) => format!("broker-{broker}{LINK_PROBE}"),
+        Channel::Probe(_) | Channel::Ping(_) => format!("broker-{broker}{LINK_PROBE}"),
         Channel::Markers(_) => format!("broker-{broker}{MARKER_SENDER}"),
         Channel::Lag(_) => format!("broker-{broker}-share-lag"),
         Channel::DeadLetters(_) => format!("broker-{broker}{LETTER_WRITER}"),

@@ -22,6 +22,12 @@ pub(super) const FAMILIES: &[Family] = &[
     counter("corelog_broker_fencings_total", &["cause"])
         .help("Brokers that this controller has fenced: session_expired or connection_refused.")
         .of_node(fencings),
+    gauge("corelog_slow_brokers", &[])
+        .help("Brokers that are slow or sidelined; 0 unless this is the active controller.")
+        .of_node(|n, out| out.status(n, |c| c.slow_brokers)),
+    gauge("corelog_sidelined_broker", &[])
+        .help("The node.id of the broker that is sidelined as slow; -1 if none is.")
+        .of_node(|n, out| out.status(n, |c| c.image.sidelined().map_or(-1, |id| id.0))),
     counter("corelog_unconfirmed_elections_total", &[])
         .help("Restarted replicas that this controller has elected without a full log comparison.")
         .of_node(|n, out| out.status(n, |c| c.counters.unconfirmed_elections)),

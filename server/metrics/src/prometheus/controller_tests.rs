@@ -54,6 +54,7 @@ fn active() -> ControllerStatus {
         id: voter(1, 1).id,
         is_active: true,
         leaderless_ms: 0,
+        slow_brokers: 2,
         leader: Leader { epoch: LeaderEpoch(9), voter: Some(voter(1, 1)) },
         voters: [voter(1, 1), voter(2, 2), voter(3, 3)].into(),
         image: image(&[1, 2, 2, -1]),
@@ -108,6 +109,8 @@ fn an_active_controller_reports_its_quorum_and_cluster() {
     let expected = [
         "corelog_controller_responding 1",
         "corelog_quorum_voter 1",
+        "corelog_slow_brokers 2",
+        "corelog_sidelined_broker -1",
         "corelog_quorum_voters 3",
         "corelog_quorum_leader_changes_total 4",
         "{cause=\"session_expired\"} 5",

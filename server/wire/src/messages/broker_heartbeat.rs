@@ -23,6 +23,10 @@ messages! {
         32_024 => replica_memory_bytes: i64 [0..] = -1,
         // The broker's loads and disks, for the autopilot.
         32_124 => report: Option<Bytes> [0..],
+        32_224 => peer_delays: Vec<PeerDelay> [0..],
+        32_225 => write_us: i64 [0..] = -1,
+        32_226 => traffic: i64 [0..] = -1,
+        32_227 => is_catching_up: bool [0..],
     }
 
     /// Corelog's own: a replica's log while its partition has no leader.
@@ -46,6 +50,12 @@ messages! {
     struct DeclinedTopic {
         topic_id: Uuid,
         partitions: Vec<i32>,
+    }
+
+    /// Corelog's own: how much later than usual another broker responds.
+    struct PeerDelay {
+        broker_id: i32,
+        delay_us: i64,
     }
 
     /// The controller's view of the broker.

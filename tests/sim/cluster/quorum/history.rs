@@ -202,6 +202,8 @@ fn configure(state: &mut State, record: &ConfigRecord) -> Option<()> {
         (ConfigResource::Broker, "") => &mut state.configs,
         // Those of share groups never change, and the workers' checks depend on them.
         (ConfigResource::Group, _) => return Some(()),
+        // The checks see only what a sidelining does to partitions.
+        (ConfigResource::Other(0), "corelog.slow") => return Some(()),
         (ConfigResource::Topic, name) => {
             &mut state.topics.values_mut().find(|topic| topic.name == name)?.configs
         }

@@ -19,7 +19,7 @@ use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::quorum::QuorumController;
 use corelog_core::quorum::foundation::{Foundation, QuorumSnapshot};
 use corelog_core::quorum::io::{Effect, Event, Reachability};
-use corelog_core::quorum::notice::{BrokerNotice, ControllerNotice, PartitionNotice};
+use corelog_core::quorum::notice::{BrokerNotice, ControllerNotice, PartitionNotice, Severity};
 use corelog_core::quorum::partitions::ELR_VERSION;
 use corelog_core::quorum::request::Leader;
 use corelog_core::quorum::voters::{Voter, VoterId, VoterSet};
@@ -348,6 +348,9 @@ impl Quorum {
                     }
                     ControllerNotice::Broker(_, BrokerNotice::Dead(_)) => {
                         Output::Reached(Path::FencedByEvidence)
+                    }
+                    ControllerNotice::Slowness(Severity::Info, _) => {
+                        Output::Reached(Path::SidelinedReturn)
                     }
                     ControllerNotice::Partitions(PartitionNotice::Stale(..)) => {
                         Output::Reached(Path::StaleReplica)

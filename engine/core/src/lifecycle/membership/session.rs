@@ -164,6 +164,7 @@ impl Session {
             log_ends: view.log_ends.to_vec(),
             fitness: Default::default(),
             report: None,
+            timings: Default::default(),
             offline_directories: view.failed.to_vec(),
             cordoned_directories: cordoned.map(<[_]>::to_vec),
         })

@@ -18,7 +18,7 @@ use crate::metadata::refusal::{CreateRefusal, PlacementFault};
 use crate::metadata::{Image, Topic};
 use crate::placement::UNASSIGNED;
 use crate::quorum::fitness::Reports;
-use crate::quorum::partitions::{default_directory, drained_nodes, is_cordoned};
+use crate::quorum::partitions::{avoided_nodes, default_directory, is_cordoned};
 
 /// The most replicas that one command places. Their records fill most of a batch, and each takes a
 /// pass over the brokers.
@@ -73,7 +73,7 @@ impl Load {
 
 impl<'a> ClusterPlacer<'a> {
     pub(super) fn new(image: &'a Image) -> ClusterPlacer<'a> {
-        let drained = drained_nodes(image);
+        let drained = avoided_nodes(image);
         let brokers: Vec<_> = image.brokers().filter(|broker| !is_cordoned(broker)).collect();
         let (mut racks, mut candidates) = (BTreeMap::new(), Vec::new());
         for broker in &brokers {

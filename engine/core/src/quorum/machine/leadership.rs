@@ -6,6 +6,7 @@ mod brokers;
 mod newcomers;
 mod requests;
 mod returns;
+mod slowness;
 mod voters;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -21,6 +22,7 @@ use super::sessions::{Sessions, tick_ms};
 use super::tasks::{Task, Tasks, drain_interval_ms};
 use crate::autopilot::history::History;
 use crate::autopilot::report::Reports;
+use crate::autopilot::slow::Judge;
 use crate::id::{CallId, Instant, LeaderEpoch, Offset};
 use crate::io::peer::PeerError;
 use crate::metadata::Image;
@@ -75,6 +77,7 @@ pub(super) struct Leadership {
     tasks: Tasks,
     comparisons: Comparisons,
     fitness: FitnessTracker,
+    judge: Judge,
     reports: Reports,
     history: History,
     observers: Observers,
@@ -102,6 +105,7 @@ impl Leadership {
             tasks: Tasks::default(),
             comparisons: Comparisons::default(),
             fitness: FitnessTracker::default(),
+            judge: Judge::new(cx.settings.slow_patience_ms),
             reports: Reports::default(),
             history: History::default(),
             observers: Observers::default(),

@@ -6,13 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::id::Instant;
 use crate::metadata::record::BrokerId;
 use crate::metadata::{Image, Record};
-use crate::quorum::partitions::drained_nodes;
+use crate::quorum::partitions::avoided_nodes;
 use crate::settings::controller::{ControllerSettings, UNCLEAN_ELECTION};
 
 /// A periodic task of the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Task {
-    /// Moves leaderships off drained nodes.
+    /// Moves leaderships off drained and sidelined nodes.
     Drain,
     /// Acts on declined leaderships and broken links.
     HandOverUnfit,
@@ -22,7 +22,7 @@ pub(super) enum Task {
     ElectUncleanly,
     /// Elects leaders by the reported logs.
     CompareLogs,
-    /// Hands the quorum's leadership over, if this node is drained.
+    /// Hands the quorum's leadership over, if this node is drained or sidelined.
     HandOver,
     /// Removes expired delegation tokens.
     RemoveTokens,
@@ -118,7 +118,7 @@ impl Tasks {
         if lacks_key && settings.decoy_key.is_some() {
             self.schedule(Task::AddDecoyKey, now);
         }
-        let before = std::mem::replace(&mut self.drained, drained_nodes(image));
+        let before = std::mem::replace(&mut self.drained, avoided_nodes(image));
         if !self.drained.is_empty() {
             let ms = if before == self.drained { drain_interval_ms(settings) } else { 0 };
             self.schedule(Task::Drain, now.plus_ms(ms));

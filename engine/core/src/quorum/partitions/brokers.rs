@@ -6,18 +6,15 @@ use crate::metadata::Image;
 use crate::metadata::image::RegisteredBroker;
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::placement::{MIGRATING, UNASSIGNED};
-use crate::settings::controller::DRAINED_NODES;
+pub use crate::settings::controller::drained_nodes;
 
 /// Kafka's reserved id for a replica in an unknown offline directory.
 const LOST: DirectoryId = DirectoryId(2u128.to_be_bytes());
 
-/// The nodes that lead only where no other broker can. They get new replicas only if other nodes
-/// or racks are too few.
+/// The drained nodes, and the broker that is sidelined as slow.
 #[must_use]
-pub fn drained_nodes(image: &Image) -> BTreeSet<BrokerId> {
-    let configs = image.broker_configs(None);
-    let ids = configs.get(DRAINED_NODES).into_iter().flat_map(|list| list.split(','));
-    ids.filter_map(|id| id.trim().parse().ok().map(BrokerId)).collect()
+pub fn avoided_nodes(image: &Image) -> BTreeSet<BrokerId> {
+    drained_nodes(image).into_iter().chain(image.sidelined()).collect()
 }
 
 /// The directory of a new replica. A broker with several chooses one and reports it.

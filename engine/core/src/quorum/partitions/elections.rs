@@ -43,8 +43,8 @@ pub fn elect_uncleanly(draft: &mut Draft<'_>) -> bool {
     has_more
 }
 
-/// Moves a bounded number of leaderships off drained nodes, and with `to_preferred` also to the
-/// preferred replicas. Returns whether more remain.
+/// Moves a bounded number of leaderships off drained and sidelined nodes, and with `to_preferred`
+/// also to the preferred replicas. Returns whether more remain.
 pub fn balance_leaders(draft: &mut Draft<'_>, to_preferred: bool) -> bool {
     let planner = Planner::new(draft);
     let Planner { image, drained, .. } = &planner;
@@ -52,7 +52,7 @@ pub fn balance_leaders(draft: &mut Draft<'_>, to_preferred: bool) -> bool {
         let (leader, isr) = (one.state.leader, one.state.isr);
         let is_better = |id: &BrokerId| *id != leader && isr.contains(id) && !drained.contains(id);
         let prefers_another = || one.state.replicas.first().is_some_and(is_better);
-        drained.contains(&leader) && isr.iter().any(is_better)
+        planner.is_avoided(leader) && isr.iter().any(is_better)
             || to_preferred && (prefers_another() || may_come_online(image, one))
     };
     let election = if to_preferred { ElectionKind::Preferred } else { ElectionKind::Online };
@@ -97,6 +97,9 @@ fn requested(
             hold(planner, &partition, ElectionKind::Preferred).ok_or_else(|| {
                 let message = match partition.state.replicas.first() {
                     Some(id) if planner.drained.contains(id) => "The preferred replica is drained.",
+                    Some(id) if planner.is_avoided(*id) => {
+                        "The preferred replica is sidelined as slow."
+                    }
                     Some(id) if planner.is_unfit(&partition, *id) => {
                         "The preferred replica is damaged, or another replica cannot reach it."
                     }

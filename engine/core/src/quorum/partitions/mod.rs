@@ -25,7 +25,7 @@ mod writer;
 #[cfg(test)]
 mod tests;
 
-pub use brokers::{default_directory, drained_nodes, is_cordoned};
+pub use brokers::{avoided_nodes, default_directory, drained_nodes, is_cordoned};
 pub use comparison::{Comparison, Verdict, elect_by_logs};
 pub use departure::{
     Departure, has_leaderships, remove_broker, remove_brokers, remove_directories,

@@ -1,7 +1,8 @@
 //! Plans the change of a partition: gives the builder its inputs from the image, and adds some
 //! rules that Kafka does not have.
 //!
-//! - A drained node leads only if no other replica can be elected as cleanly.
+//! - A drained node leads only if no other replica can be elected as cleanly. Nor does a sidelined
+//!   broker, unless the other replica is drained.
 //! - The same holds, with priority, for a replica that declines or that others cannot reach.
 //! - Outside a live ISR, a broker that reports its log ends leads only after a `comparison`.
 //! - A sole replica can always be elected.
@@ -90,6 +91,7 @@ pub(super) struct Plan {
 pub(super) struct Planner<'a> {
     pub(super) image: &'a Image,
     pub(super) drained: BTreeSet<BrokerId>,
+    pub(super) sidelined: Option<BrokerId>,
     pub(super) fitness: &'a Reports,
     settings: &'a ControllerSettings,
     cluster_defaults: Configs,
@@ -104,6 +106,7 @@ impl<'a> Planner<'a> {
         Planner {
             image,
             drained: drained_nodes(image),
+            sidelined: image.sidelined(),
             fitness: draft.fitness(),
             settings: draft.settings(),
             cluster_defaults: image.broker_configs(None),
@@ -154,9 +157,14 @@ impl<'a> Planner<'a> {
     }
 
     /// Orders candidates that are otherwise equal, the best first.
-    pub(super) fn handicap(&self, partition: &Partition<'_>, id: BrokerId) -> [bool; 3] {
+    pub(super) fn handicap(&self, partition: &Partition<'_>, id: BrokerId) -> [bool; 4] {
         let declines = self.fitness.declines(id, partition.id());
-        [declines, self.is_unfit(partition, id), self.drained.contains(&id)]
+        [declines, self.is_unfit(partition, id), self.drained.contains(&id), self.is_avoided(id)]
+    }
+
+    /// Whether a broker is drained or sidelined.
+    pub(super) fn is_avoided(&self, id: BrokerId) -> bool {
+        self.drained.contains(&id) || self.sidelined == Some(id)
     }
 
     /// Whether an unfit replica would lose the leadership again: it declines, or too few members
@@ -206,10 +214,12 @@ impl<'a> Planner<'a> {
         let mut built = builder.build(&target);
         let is_unfit = |id| self.is_unfit(partition, id);
         // If the replicas of one list cannot all be avoided, those of the next may be.
-        let avoided: [&dyn Fn(BrokerId) -> bool; 3] =
-            [&|id| self.drained.contains(&id) || is_unfit(id), &is_unfit, &|id| {
-                is_unfit(id) && self.would_yield(partition, id)
-            }];
+        let avoided: [&dyn Fn(BrokerId) -> bool; 4] = [
+            &|id| self.is_avoided(id) || is_unfit(id),
+            &|id| self.drained.contains(&id) || is_unfit(id),
+            &is_unfit,
+            &|id| is_unfit(id) && self.would_yield(partition, id),
+        ];
         for is_avoided in avoided {
             if is_avoided(built.change.leader.unwrap_or(state.leader)) {
                 let is_acceptable = &|id| is_acceptable(id) && !is_avoided(id);
@@ -256,7 +266,7 @@ impl<'a> Planner<'a> {
             // leader, which it forgets when `min.insync.replicas` changes.
             (_, [only]) if state.replicas == [*only] => ElectionKind::Unclean,
             (ElectionKind::Preferred, [first, ..])
-                if self.drained.contains(first) || self.is_unfit(partition, *first) =>
+                if self.is_avoided(*first) || self.is_unfit(partition, *first) =>
             {
                 ElectionKind::Online
             }

@@ -2,6 +2,7 @@
 
 mod model;
 mod rules;
+mod sidelined;
 
 use super::view::Brokers;
 use super::{FollowerFetch, Leader, View};
@@ -15,9 +16,17 @@ const LAG_MS: u64 = 1_000;
 const EPOCH: LeaderEpoch = LeaderEpoch(4);
 const REPLICAS: [BrokerId; 3] = [BrokerId(1), BrokerId(2), BrokerId(3)];
 
-impl Brokers for Vec<RegisteredBroker> {
+impl Brokers for Facts {
     fn get(&self, id: BrokerId) -> Option<&RegisteredBroker> {
-        self.iter().find(|broker| broker.id == id)
+        self.brokers.iter().find(|broker| broker.id == id)
+    }
+
+    fn sidelined(&self) -> Option<BrokerId> {
+        self.sidelined
+    }
+
+    fn is_drained(&self, id: BrokerId) -> bool {
+        self.drained.contains(&id)
     }
 }
 
@@ -62,6 +71,8 @@ struct Facts {
     durable: i64,
     end: i64,
     brokers: Vec<RegisteredBroker>,
+    sidelined: Option<BrokerId>,
+    drained: Vec<BrokerId>,
 }
 
 impl Facts {
@@ -75,7 +86,7 @@ impl Facts {
             durable: Offset(self.durable),
             end: Offset(self.end),
             broker_epoch: BrokerEpoch(10),
-            brokers: &self.brokers,
+            brokers: self,
         }
     }
 }
@@ -104,7 +115,18 @@ impl Rig {
             directories: Vec::new(),
         };
         let (now, brokers) = (Instant(1), REPLICAS.map(broker).to_vec());
-        let facts = Facts { now, min_isr, start: 0, high: 0, durable: end, end, brokers };
+        let (sidelined, drained) = Default::default();
+        let facts = Facts {
+            now,
+            min_isr,
+            start: 0,
+            high: 0,
+            durable: end,
+            end,
+            brokers,
+            sidelined,
+            drained,
+        };
         let (partition, isr) = (TopicPartition::METADATA, ids(isr));
         let leader =
             Leader::new(partition, (&state(&isr, 0), &[]), Offset(epoch_start), &facts.view());

@@ -187,6 +187,11 @@ impl Image {
         self.kept.brokers().values().map(Arc::as_ref)
     }
 
+    /// A config of Kafka's unknown resource type, which no request reads or changes.
+    pub(crate) fn private_config(&self, resource_name: &str, name: &str) -> Option<&str> {
+        self.kept.config(ConfigResource::Other(0), resource_name, name)
+    }
+
     /// Whether the cluster has any ACL.
     #[must_use]
     pub fn has_acls(&self) -> bool {

@@ -113,6 +113,7 @@ fn status() -> ControllerStatus {
         id: voter(1).id,
         is_active: false,
         leaderless_ms: 0,
+        slow_brokers: 0,
         leader: leader(),
         voters: [voter(1), voter(2)].into(),
         image: image(),

@@ -78,6 +78,7 @@ fn heartbeat() {
         log_ends: Vec::new(),
         fitness: Default::default(),
         report: None,
+        timings: Default::default(),
         offline_directories: vec![DirectoryId([2; 16])],
         cordoned_directories: Some(Vec::new()),
     });

@@ -1,5 +1,6 @@
 //! This broker's requests through the front of Corelog's own controller, and back.
 
+use corelog_core::autopilot::slow::{Effort, Timings};
 use corelog_core::file::SnapshotId;
 use corelog_core::id::{BrokerEpoch, LeaderEpoch, Offset, ProducerId};
 use corelog_core::io::fitness::Fitness;
@@ -190,6 +191,14 @@ fn heartbeat_and_producer_ids() {
             wants_shutdown: !flag,
             log_ends: vec![log_end(flag)],
             report: Some(Default::default()),
+            timings: Timings {
+                delays: vec![(BrokerId(2), 7), (BrokerId(3), u32::MAX)],
+                effort: flag.then_some(Effort {
+                    write_us: Some(0),
+                    traffic: 9,
+                    is_catching_up: true,
+                }),
+            },
             fitness: Fitness {
                 declined: [Default::default()].into(),
                 declines_all: flag,

@@ -89,6 +89,7 @@ impl Leadership {
                     self.reports.retain(|id, _| self.pipeline.image().broker(*id).is_some());
                 }
             }
+            self.judge.on_report(id, &heartbeat.timings, now);
             if self.fitness.on_heartbeat(broker, &heartbeat.fitness, session_ms, now) {
                 let has_unfit = self.fitness.reports().has_work();
                 self.tasks.on_fitness(has_unfit, self.pipeline.image(), cx.settings, now);
@@ -118,6 +119,7 @@ impl Leadership {
         heartbeat: &Heartbeat,
         cx: &mut Context<'_>,
     ) {
+        self.review_slowness(cx);
         let image = self.pipeline.image().clone();
         let broker = match registered(&image, id, heartbeat.epoch) {
             Ok(broker) => broker,

@@ -75,6 +75,7 @@ impl Leadership {
                 let mut description = Box::new(self.observers.describe(cx));
                 let (findings, now) = (&mut description.findings, cx.now.instant);
                 self.comparisons.add_findings(findings, now);
+                findings.add_all(self.judge.findings(self.pipeline.image()).into_iter());
                 self.sessions.add_findings(findings, self.pipeline.image(), now);
                 return cx.respond(call, Ok(Response::DescribeQuorum(description)));
             }

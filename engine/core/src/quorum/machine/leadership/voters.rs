@@ -10,7 +10,7 @@ use crate::quorum::machine::node::{Context, Node};
 use crate::quorum::machine::sessions::silence_ms;
 use crate::quorum::machine::tasks::{Task, drain_interval_ms};
 use crate::quorum::notice::ControllerNotice;
-use crate::quorum::partitions::drained_nodes;
+use crate::quorum::partitions::{avoided_nodes, drained_nodes};
 use crate::quorum::request::{ControllerError, Refused, Response, VoterChange};
 use crate::quorum::voters::{ANY_DIRECTORY, Voter, VoterId};
 
@@ -84,24 +84,29 @@ impl Leadership {
     /// Begins the hand-over so many milliseconds after the drain of this node is committed.
     pub(super) fn watch_drain(&mut self, delay_ms: u64, cx: &Context<'_>) {
         if !self.tasks.is_scheduled(Task::HandOver)
-            && drained_nodes(&cx.node.image).contains(&cx.node.own.id.node)
+            && avoided_nodes(&cx.node.image).contains(&cx.node.own.id.node)
         {
             self.tasks.schedule(Task::HandOver, cx.now.instant.plus_ms(delay_ms));
         }
     }
 
-    /// Asks for a transfer, now and periodically, while this node is drained or is to be removed.
+    /// Asks for a transfer, now and periodically, while this node is drained, sidelined or to be
+    /// removed.
     pub(super) fn hand_over(&mut self, cx: &mut Context<'_>) {
         let (own, drained) = (cx.node.own.id, drained_nodes(&cx.node.image));
         let is_leaving = self.voter_change.as_ref().is_some_and(|change| change.deadline.is_some());
-        if !is_leaving && !drained.contains(&own.node) {
+        let sidelined = cx.node.image.sidelined();
+        if !is_leaving && !drained.contains(&own.node) && sidelined != Some(own.node) {
             return;
         }
         self.tasks.schedule(Task::HandOver, cx.now.instant.plus_ms(drain_interval_ms(cx.settings)));
         let others = cx.node.voters.iter().map(|voter| voter.id).filter(|id| *id != own);
         // A drained successor would hand over in turn, but first it can remove this node.
-        let successors =
+        let mut successors =
             Vec::from_iter(others.filter(|id| is_leaving || !drained.contains(&id.node)));
+        if successors.len() > 1 {
+            successors.retain(|id| sidelined != Some(id.node));
+        }
         if !successors.is_empty() && !cx.node.is_changing_voters {
             cx.effects.push(Effect::TransferLeadership(successors));
             if !is_leaving {

@@ -10,6 +10,7 @@ mod observers;
 mod power_loss;
 mod probes;
 mod replica_defaults;
+mod slowness;
 mod voters;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -336,6 +337,7 @@ impl Rig {
             log_ends: Vec::new(),
             fitness: Default::default(),
             report: None,
+            timings: Default::default(),
             offline_directories: Vec::new(),
             cordoned_directories: None,
         };

@@ -62,6 +62,7 @@ impl State {
             id: NODE,
             is_active: self.active_for != Some(0),
             leaderless_ms: 0,
+            slow_brokers: 0,
             leader: Leader { epoch: LeaderEpoch(1), voter: None },
             voters: Arc::new([Voter { id: NODE, endpoints: Vec::new() }]),
             image: Arc::new(self.image.clone()),
