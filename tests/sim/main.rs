@@ -3,7 +3,7 @@
 //! scenario, the seeds are those of a cluster. With `--partition-changes` or `--acl-decisions`,
 //! each prints a case for a differential test. `sim --scale [PARTITIONS]` measures a controller of
 //! a large cluster. `--queues` adds the share workload to a scenario or a cluster, `--mirrors` adds
-//! mirrored topics, and `--tiers` an object store.
+//! mirrored topics, `--tiers` an object store, and `--moves` a cluster's moves between directories.
 
 mod acl_decisions;
 mod partition_changes;
@@ -23,7 +23,7 @@ use corelog_tests::sim::trace::Detail;
 use corelog_tests::sim::world::{Broken, run_with};
 
 const USAGE: &str = "usage: sim (--seed N [--verbose] | --seeds N [--from S] [--fail-fast]) \
-                     [--queues] [--mirrors] [--tiers] \
+                     [--queues] [--mirrors] [--tiers] [--moves] \
                      [--scenario NAME | --cluster | --partition-changes | --acl-decisions]\n       \
                      sim --scale [PARTITIONS]";
 
@@ -84,6 +84,7 @@ fn options(mut args: impl Iterator<Item = String>) -> Result<Options, String> {
             "--queues" => options.workloads.has_queues = true,
             "--mirrors" => options.workloads.has_mirrors = true,
             "--tiers" => options.workloads.has_tiers = true,
+            "--moves" => options.workloads.has_moves = true,
             "--cluster" => options.cluster = true,
             "--partition-changes" => options.partition_changes = true,
             "--acl-decisions" => options.acl_decisions = true,
@@ -104,7 +105,8 @@ impl Options {
         let queues = if self.workloads.has_queues { " --queues" } else { "" };
         let mirrors = if self.workloads.has_mirrors { " --mirrors" } else { "" };
         let tiers = if self.workloads.has_tiers { " --tiers" } else { "" };
-        let workloads = [queues, mirrors, tiers].concat();
+        let moves = if self.workloads.has_moves { " --moves" } else { "" };
+        let workloads = [queues, mirrors, tiers, moves].concat();
         match self.scenario.unwrap_or(Scenario::of(seed)) {
             _ if self.cluster => ("a cluster".to_owned(), format!("--cluster{workloads}")),
             scenario => (scenario.to_string(), format!("--scenario {scenario}{workloads}")),

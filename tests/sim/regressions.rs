@@ -4,8 +4,10 @@ use super::scenario::{Scenario, Workloads};
 use super::trace::Detail;
 use super::{cluster, world};
 
-const QUEUES: Workloads = Workloads { has_queues: true, has_mirrors: false, has_tiers: false };
-const ALL: Workloads = Workloads { has_queues: true, has_mirrors: true, has_tiers: true };
+const QUEUES: Workloads =
+    Workloads { has_queues: true, has_mirrors: false, has_tiers: false, has_moves: false };
+const ALL: Workloads =
+    Workloads { has_queues: true, has_mirrors: true, has_tiers: true, has_moves: false };
 
 #[test]
 fn seeds_of_a_single_node_keep_passing() {

@@ -29,6 +29,8 @@ pub struct Workloads {
     pub has_mirrors: bool,
     /// Tiered topics and backups, in an object store with faults.
     pub has_tiers: bool,
+    /// Moves between the directories of a cluster's brokers. A single node always has them.
+    pub has_moves: bool,
 }
 
 /// A kind of run.

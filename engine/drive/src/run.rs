@@ -271,6 +271,7 @@ fn plan(
         directories: all.iter().map(|one| DirectoryId(one.meta.directory_id)).collect(),
         role,
         lost: settings.lost_dirs.iter().copied().map(DirectoryId).collect(),
+        anchors: Arc::new(membership::anchors(&all[0].layout)),
         broker: Broker { id: BrokerId(meta.node_id), directory: DirectoryId(meta.metadata_id) },
         now: clock.now().wall,
         salvage: Salvage::Never,

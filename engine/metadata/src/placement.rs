@@ -3,6 +3,7 @@
 //! does not depend on it.
 
 pub mod affinity;
+mod anchors;
 mod assignment;
 pub mod connections;
 pub mod even;
@@ -20,6 +21,7 @@ use crate::id::{BrokerEpoch, DirectoryIndex, PartitionIndex, ShardId, TopicParti
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::metadata::{Image, Topic};
 
+pub use anchors::{Anchors, recorded_directory};
 pub use assignment::{Slot, assign};
 pub use owners::{DefaultOwners, Owners};
 pub use shard_map::ShardMap;
@@ -206,6 +208,17 @@ impl Placement {
 
     /// The same for a partition that exists in a topic of any image.
     pub fn location_in(&self, topic: &Topic, index: PartitionIndex) -> Location {
+        let recorded = self.recorded_location_in(topic, index);
+        match self.anchors().get(&TopicPartition { topic: topic.id, index }) {
+            Some(id) if recorded != Location::NotHosted => {
+                self.index_of(*id).map_or(Location::Offline(*id), Location::Hosted)
+            }
+            _ => recorded,
+        }
+    }
+
+    /// The same by the controller's record alone, without the [`Anchors`].
+    pub fn recorded_location_in(&self, topic: &Topic, index: PartitionIndex) -> Location {
         let replicas = || topic.replicas(index);
         let Some((_, id)) = replicas().find(|(broker, _)| *broker == self.broker) else {
             // A directory belongs to one broker, so a replica in one of ours is ours, also after an

@@ -11,6 +11,7 @@ use corelog_core::io::effect::{Effects, Notice, SnapshotFault};
 use corelog_core::io::event::{Event, Failure};
 use corelog_core::io::handover::HandoverStep;
 use corelog_core::io::lifecycle::ClusterFailure;
+use corelog_core::io::message::Message;
 use corelog_core::io::notice::repair::RepairNotice::{
     Blocked, Copied, Patched, Rebuilt, Skipped, Unrepairable,
 };
@@ -26,7 +27,7 @@ use super::audit::metadata::check_image;
 use super::front::{Ask, Front};
 use super::network::{Caller, Packet, address};
 use super::plan::Plan;
-use super::{Action, Cluster, Incident, ensure};
+use super::{Action, Cluster, Incident, Path, ensure};
 use crate::sim::disk::Name;
 use crate::sim::excuse::Excuse;
 use crate::sim::rng::Rng;
@@ -94,6 +95,8 @@ pub(super) struct Broker {
     pub(super) blocked: BTreeSet<TopicPartition>,
     /// The segments in which a defect has moved a batch within a gap.
     pub(super) moved: Vec<SegmentId>,
+    /// The partitions that this life was asked to move to another directory.
+    pub(super) moving: BTreeSet<TopicPartition>,
     /// A part of it is offline until a restart.
     is_ill: bool,
     /// Whether this life has seen a full or failing disk.
@@ -124,6 +127,7 @@ impl Broker {
             was_torn: false,
             blocked: BTreeSet::new(),
             moved: Vec::new(),
+            moving: BTreeSet::new(),
             is_ill: false,
             has_had_disk_faults: false,
             has_served: false,
@@ -217,6 +221,9 @@ impl Cluster {
             let is_ill =
                 membership.has_unusable_directories || !recovered.report.offline.is_empty();
             recovered.plan_membership(membership);
+            if !recovered.shards[0].placement().anchors().is_empty() {
+                cluster.counters.count(Path::AnchoredAtStart);
+            }
             check_image(&recovered.image, cluster.controller.committed())?;
             broker.images = vec![recovered.image.clone(); recovered.shards.len()];
             let start = |setup| broker.node.start_shard(setup, &cluster.env);
@@ -253,6 +260,7 @@ impl Cluster {
         (broker.phase, broker.node.fuse, broker.front) = (Phase::Down, None, Front::default());
         (broker.is_ill, broker.has_had_disk_faults, broker.has_served) = (false, false, false);
         (broker.frozen, broker.unread, broker.refetch) = (Vec::new(), Vec::new(), None);
+        broker.moving.clear();
         broker.boot_id += u128::from(!kernel_runs);
         if env.rng.crash.one_in(2) {
             broker.node.geometry = self.plan.draw_geometry(id, &mut env.rng.setup);
@@ -380,6 +388,11 @@ impl Cluster {
                 self.audit.on_handover((broker, shard), partition, &log.image)?;
             }
         }
+        for (_, message) in &effects.messages {
+            if let Message::Move(partition, step) = message {
+                self.audit.on_move_step((broker, shard), *partition, step, &mut self.counters)?;
+            }
+        }
         let image = effects.published.as_ref().unwrap_or(&broker.images[usize::from(shard.0)]);
         self.audit.observe((broker, shard), image, &mut self.counters, &mut self.env)?;
         if let Some(image) = effects.published.take() {
@@ -419,6 +432,7 @@ impl Cluster {
         match &request {
             PeerRequest::Fetch(fetch) => self.audit.check_fetch(id, fetch)?,
             PeerRequest::WriteMarkers(all) => markers.clone_from(all),
+            PeerRequest::AssignDirectories(..) => self.disturb_assignment(id),
             _ => {}
         }
         let (caller, to) = (Caller::Shard(id, shard, channel), BrokerId(address.port.into()));

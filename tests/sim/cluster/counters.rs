@@ -113,6 +113,16 @@ pub enum Path {
     ShardHandover,
     /// A log was removed on another shard than its default owner.
     RemovalAfterHandover,
+    /// A replica has moved to another directory.
+    DirectoryMove,
+    /// The whole copy of a leader's log was ready for that.
+    LeaderCopied,
+    /// Such a log was served again, as its move was not committed in time.
+    MoveWithdrawn,
+    /// The controller has committed a move that its broker had given up, or lost in a crash.
+    Anchored,
+    /// A broker has started with an anchored replica.
+    AnchoredAtStart,
     /// A worker's acceptance or rejection of records was confirmed.
     ShareAcknowledged,
     /// A worker has found its share-partition empty, and no record skipped.
@@ -211,6 +221,7 @@ impl Counters {
     pub(super) fn count_notice(&mut self, notice: &Notice) {
         let notice = match notice {
             Notice::Cluster(notice) => notice,
+            Notice::Moved(..) => return self.count(Path::DirectoryMove),
             Notice::Repair(_, RepairNotice::Patched(..)) => {
                 return self.count(Path::SegmentPatched);
             }
@@ -226,6 +237,7 @@ impl Counters {
             ClusterNotice::Observer(ObserverNotice::SnapshotInstalled(_)) => {
                 Path::SnapshotInstalled
             }
+            ClusterNotice::Observer(ObserverNotice::Anchored(_)) => Path::Anchored,
             ClusterNotice::Lifecycle(LifecycleNotice::Registered(_, Return::Clean)) => {
                 Path::CleanClaim
             }

@@ -7,7 +7,7 @@
 //! - `broker`: a process and its machine; `arrivals`, `front`, `sessions`, `errors`: its handlers
 //! - `controllers`: either `quorum`, which runs Corelog's, or `controller`, a model of Kafka's
 //! - `reclaims`: the operator's remedy for a leader that differs from the object store
-//! - `network`, with its half-broken `links`; `clients`
+//! - `network`, with its half-broken `links`; `clients`; `mover`: moves between directories
 //! - `audit`: the checks; `run`: the phases of a run; `counters`: the paths that it has reached
 
 mod arrivals;
@@ -22,6 +22,7 @@ mod errors;
 mod faults;
 mod front;
 mod links;
+mod mover;
 mod network;
 mod plan;
 mod quorum;
@@ -49,6 +50,7 @@ use self::clients::Clients;
 use self::controllers::Controllers;
 pub use self::counters::{Counters, Incident, Path, ShareRole};
 use self::front::Response;
+use self::mover::Mover;
 use self::network::{CallId, Network, Packet};
 use self::plan::Plan;
 pub use self::run::{Summary, run, run_with};
@@ -114,6 +116,7 @@ struct Cluster {
     network: Network,
     clients: Clients,
     orders: Orders,
+    mover: Option<Mover>,
     audit: Audit,
     counters: Counters,
     /// The broker whose files get defects.
@@ -144,7 +147,9 @@ impl Cluster {
         // Not with damage, which needs two copies even after a reassignment to two replicas.
         let plan = if matches!(seed % 8, 1 | 3 | 4) { plan.with_default_minimum() } else { plan };
         let plan = if seed % 7 == 4 { plan.with_slow_brokers(seed) } else { plan };
+        let plan = if workloads.has_moves { plan.with_moves() } else { plan };
         let mut cluster = Cluster::with_plan(plan, (seed, setup), detail);
+        cluster.mover = workloads.has_moves.then(|| Mover::new(seed));
         cluster.env.tiering = workloads.has_tiers.then(|| Tiering::new(seed, TIERING_PACE_MS));
         cluster
     }
@@ -156,6 +161,7 @@ impl Cluster {
             network: Network::new(plan.weather, Rng::stream(seed, "network")),
             clients: Clients::draw(&plan, Rng::stream(seed, "clients")),
             orders: Orders::new(seed),
+            mover: None,
             env: Env::new(seed, setup, Faults::default(), detail),
             plan,
             agenda: BTreeMap::new(),
@@ -218,6 +224,7 @@ impl Cluster {
             Action::Fail(call, failure) => self.complete(call, Err(failure))?,
             Action::Client(number) => {
                 self.order_moves(number);
+                self.ask_for_move();
                 self.step_client(number)?;
             }
             Action::Start(id) => self.start(id)?,

@@ -1,5 +1,5 @@
-//! A request for a log that a broker keeps must reach it, on whichever shard the log is. In a
-//! cluster no log changes its directory, so only a handover could make it miss.
+//! A request for a log that a broker keeps must reach it, on whichever shard the log is. Only
+//! a move to another directory may make it miss, and no handover.
 
 use corelog_core::id::TopicPartition;
 use corelog_core::io::request::{AppendError, Reply, Request};
@@ -39,7 +39,8 @@ fn is_moved<T>(result: &Result<T, ReadError>) -> bool {
 
 fn has_logs(broker: &Broker, partitions: &[TopicPartition]) -> bool {
     let hosts = &broker.node.hosts;
-    partitions.iter().all(|one| hosts.iter().any(|host| host.shard.log(*one).is_some()))
+    let is_served = |one| hosts.iter().any(|host| host.shard.log(one).is_some());
+    partitions.iter().all(|one| is_served(*one) && !broker.moving.contains(one))
 }
 
 fn partitions(request: &Request) -> Vec<TopicPartition> {

@@ -1,5 +1,6 @@
 //! The phases of a run: faults, healing, rest, and a clean stop of all brokers.
 
+use corelog_core::id::ShardId;
 use corelog_core::metadata::record::BrokerId;
 
 use super::controller::Admin;
@@ -123,6 +124,15 @@ impl Cluster {
         }
         if let Some(why) = self.brokers.iter().find_map(|broker| broker.node.misrouted()) {
             return Some(why);
+        }
+        let mut brokers = self.brokers.iter();
+        if let Some(one) =
+            brokers.find(|one| !one.shard(ShardId(0)).placement().anchors().is_empty())
+        {
+            return Some(format!(
+                "{:?} has a replica that is not where it is recorded",
+                one.node.id
+            ));
         }
         // A late request may delete a topic.
         if state.topics.len() < self.plan.topics.len() {

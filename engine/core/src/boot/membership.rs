@@ -10,6 +10,7 @@ use crate::io::lifecycle::MembershipSetup;
 use crate::io::message::METADATA_SHARD;
 use crate::metadata::record::DirectoryId;
 use crate::metadata::registration::{Registration, RunState, StoredRegistration};
+use crate::placement::Anchors;
 use crate::settings::cluster::has_corelog_controllers;
 
 /// The facts about the start of a cluster's broker that recovery does not know.
@@ -68,6 +69,7 @@ impl Recovered {
             host: plan.host,
             directories,
             state: RunState::Running,
+            anchors: Anchors::clone(first.placement().anchors()),
         };
         let (stored, successor) = match previous.filter(|one| self.is_intact(one, &fresh)) {
             None => (fresh, None),
@@ -158,6 +160,7 @@ mod tests {
             host: Some(1),
             directories: [(shard.directories[0], 0)].into(),
             state: RunState::Running,
+            anchors: Anchors::new(),
         };
         let mut controller = Controller::new();
         controller.register_controller(CORELOG_VERSION);

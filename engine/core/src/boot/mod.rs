@@ -65,7 +65,7 @@ use crate::journal::commit::Incarnation;
 use crate::log::{LogConfig, LogImage};
 use crate::metadata::Image;
 use crate::metadata::record::{Broker, DirectoryId};
-use crate::placement::{Placement, ShardMap};
+use crate::placement::{Anchors, Placement, ShardMap};
 
 pub use crate::observer::refetch::{FetchedMetadata, Refetch, RefetchStep};
 pub use growth::Founder;
@@ -99,6 +99,8 @@ pub struct BootPlan {
     pub role: Role,
     /// Directories that the operator has given up: their partitions begin anew, empty.
     pub lost: Vec<DirectoryId>,
+    /// In a cluster, those of the registration file.
+    pub anchors: Arc<Anchors>,
     /// This broker, as metadata records name it.
     pub broker: Broker,
     /// The time of day.
@@ -148,6 +150,7 @@ impl BootPlan {
         Placement::new(self.broker.id, shards, self.directories.clone(), image.clone())
             .mapped(self.shard_map.clone())
             .in_cluster(self.limits.cluster.is_some())
+            .anchored(self.anchors.clone())
     }
 }
 

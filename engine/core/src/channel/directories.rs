@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use crate::channel::answer;
 use crate::channel::link::{Link, mismatch};
+use crate::channel::{TRY_AGAIN, answer};
 use crate::id::TopicPartition;
 use crate::io::context::Context;
 use crate::io::message::OwnerCall;
@@ -58,6 +58,15 @@ impl Directories {
         match self.unsent.len() - before {
             0 => answer(call, Ok(Outcome::Assigned), cx),
             count => _ = self.open.insert(call, count),
+        }
+    }
+
+    /// Repeats a call's assignments no more. Those that were sent may still be committed.
+    pub(super) fn cancel(&mut self, call: OwnerCall, cx: &mut Context<'_>) {
+        if self.open.remove(&call).is_some() {
+            self.unsent.retain(|one| one.call != call);
+            self.sent.retain(|one| one.call != call);
+            answer(call, Err(TRY_AGAIN), cx);
         }
     }
 

@@ -101,8 +101,9 @@ impl ControllerChannel {
         self.isr.propose(from, changes);
     }
 
-    /// Answers a call whose caller has gone. Directory assignments have no such callers.
+    /// Answers a call whose caller has gone.
     pub(crate) fn on_cancel(&mut self, call: OwnerCall, cx: &mut Context<'_>) {
+        self.directories.cancel(call, cx);
         self.producer_ids.cancel(call, cx);
         self.tiering.cancel(call, cx);
         self.forwarding.cancel(call, cx);

@@ -18,7 +18,7 @@ use crate::metadata::job::{Decided, Undecidable, Undecided};
 use crate::metadata::replay::{Replay, Replayed};
 use crate::metadata::snapshot::Snapshot;
 use crate::metadata::{Delta, Image};
-use crate::placement::{DefaultOwners, Placement};
+use crate::placement::{Anchors, DefaultOwners, Placement};
 use crate::record::BatchHeader;
 use crate::record::records::{first_at_or_after, offset_of_max_timestamp};
 use crate::remote::Malformed;
@@ -67,7 +67,7 @@ pub enum Job {
     /// Fetched metadata, to be replayed.
     Replay(Box<Replay>),
     /// The delta from the first image to the second, and what becomes of this placement there.
-    Compare(Arc<Image>, Arc<Image>, Arc<Placement>),
+    Compare(Arc<Image>, Arc<Image>, Arc<Placement>, Arc<Anchors>),
     /// A batch for a dead-letter topic.
     DeadLetters(BuildLetters),
     /// Batches for an object of the store.
@@ -133,9 +133,9 @@ impl Job {
             }
             Job::Pack(pack) => Finished::Packed(pack.run()),
             Job::Replay(replay) => Finished::Replayed(replay.run()),
-            Job::Compare(old, new, placement) => {
+            Job::Compare(old, new, placement, anchors) => {
                 let delta = Delta::from_snapshot(&old, &new);
-                let defaults = placement.defaults_for(&delta);
+                let defaults = placement.anchored_defaults_for(&delta, anchors);
                 Finished::Compared(delta.into(), defaults)
             }
         }

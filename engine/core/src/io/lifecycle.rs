@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use crate::autopilot::slow::Effort;
-use crate::id::{LeaderEpoch, TopicPartition};
+use crate::id::{DirectoryIndex, LeaderEpoch, TopicPartition};
 use crate::io::disk::Health;
 use crate::io::failure::Failure;
 use crate::io::log_end::LogEnd;
@@ -48,6 +48,8 @@ pub enum LifecycleMessage {
     Effort(Effort),
     /// A partition of the sender has gone offline, or an offline one is removed (to shard 0).
     Partition(TopicPartition, Health),
+    /// A replica that the broker does not have yet is wanted in this directory (to shard 0).
+    Prefer(TopicPartition, DirectoryIndex),
     /// Shard 0 asks for the `LogEnds` of partitions that have no leader in these epochs.
     FindLogEnds(Arc<[(TopicPartition, LeaderEpoch)]>),
     /// The requested logs that the sender has online (to shard 0).

@@ -16,7 +16,7 @@ use crate::io::download::DownloadMessage;
 use crate::io::handover::{GateMessage, HandoverMessage};
 use crate::io::lifecycle::LifecycleMessage;
 use crate::io::loan::{FromLender, ToLender};
-use crate::io::moving::MoveStep;
+use crate::io::moving::{MoveCommit, MoveStep};
 use crate::io::peer::{CommittedIsr, Envelope, IsrChange, PeerError, PeerFailure};
 use crate::io::report::ReportMessage;
 use crate::io::request::{
@@ -80,6 +80,8 @@ pub enum Message {
     Move(TopicPartition, MoveStep),
     /// Its answer: the step is done, or why it is not.
     MoveDone(Result<(), String>),
+    /// About the end of a move in a cluster.
+    MoveCommit(MoveCommit),
     /// About logs that pass between the shards of a directory.
     Handover(HandoverMessage),
     /// About the gates at which calls wait for those logs.

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 
 use crate::file::SegmentId;
-use crate::id::LeaderEpoch;
+use crate::id::{DirectoryIndex, LeaderEpoch, TopicPartition};
 use crate::log::LogImage;
 
 /// A step of a move.
@@ -22,6 +22,20 @@ pub enum MoveStep {
     Remove(SegmentId),
     /// The copy is whole, and this log: make it durable. It is served once the metadata say so.
     Handover(Box<LogImage>, LeaderEpoch),
+    /// The log is written again, so the copy is no longer whole.
+    Reopen,
     /// Remove the copy. Not answered.
     Abort,
+}
+
+/// About the end of a move in a cluster, between the log's owner and shard 0.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MoveCommit {
+    /// Whether the controller could commit a move of this log now. The log is still served.
+    Check(TopicPartition),
+    /// The copy in this directory is whole, and the log is not served: have it committed.
+    Commit(TopicPartition, DirectoryIndex),
+    /// The answer to both. After a `Commit`, `true` says that every shard has applied the move,
+    /// and `false` that the log stays where it is, whatever the controller does.
+    Verdict(bool),
 }

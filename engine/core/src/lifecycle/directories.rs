@@ -26,6 +26,9 @@ const PAUSE_MS: u64 = 3;
 /// Milliseconds before a failed assignment is tried again.
 const RETRY_MS: u64 = 1_000;
 
+/// Replicas for which a directory is remembered before the broker has them.
+const PREFERRED: usize = 100_000;
+
 const CORDONED: &str = "cordoned.log.dirs";
 
 #[derive(Debug)]
@@ -57,6 +60,8 @@ pub(super) struct Directories {
     surveyed: Option<u64>,
     /// Choices that the metadata may not show yet. A second choice would move an open log.
     chosen: BTreeMap<TopicPartition, DirectoryId>,
+    /// The directories in which an operator wants replicas that have yet to come.
+    preferred: BTreeMap<TopicPartition, DirectoryId>,
     is_calling: bool,
     is_placed: bool,
     is_dispensable: Option<bool>,
@@ -85,6 +90,7 @@ impl Directories {
             work: Work::Idle(Instant::default()),
             surveyed: None,
             chosen: BTreeMap::new(),
+            preferred: BTreeMap::new(),
             is_calling: false,
             is_placed: false,
             is_dispensable: None,
@@ -122,6 +128,14 @@ impl Directories {
         };
         self.surveyor.revisit(partition);
         self.surveyed = None;
+    }
+
+    /// If the broker gets this replica, it goes to this directory, unless that is unfit by then.
+    pub(super) fn prefer(&mut self, partition: TopicPartition, directory: DirectoryId) {
+        if self.preferred.len() == PREFERRED {
+            self.preferred.pop_first();
+        }
+        self.preferred.insert(partition, directory);
     }
 
     /// `states` is by directory.
@@ -199,7 +213,8 @@ impl Directories {
         let Work::Assigning(survey) = &mut self.work else { return };
         if survey.misplaced.is_empty() {
             let until = step.now.plus_ms((survey.pieces - 1) * PAUSE_MS);
-            (self.work, self.is_placed) = (Work::Idle(until), true);
+            self.is_placed |= !survey.has_anchored;
+            self.work = Work::Idle(until);
             if self.surveyed != Some(image.topics_version()) {
                 step.wake_at(until);
             }
@@ -211,6 +226,12 @@ impl Directories {
         let least = (0..ids.len()).map(|at| flaws(&at)).min();
         let best = Vec::from_iter((0..ids.len()).filter(|at| Some(flaws(at)) == least));
         let next = survey.misplaced.split_off(start_of_request(&survey.misplaced));
+        for (partition, _) in next.iter().filter(|(_, id)| id.is_none()) {
+            let preferred = self.preferred.remove(partition);
+            if let Some(id) = preferred.filter(|id| best.iter().any(|at| ids[*at] == *id)) {
+                self.chosen.entry(*partition).or_insert(id);
+            }
+        }
         for findings in next.chunk_by(|(one, _), (other, _)| one.topic == other.topic) {
             let new =
                 findings.iter().filter(|(at, id)| id.is_none() && !self.chosen.contains_key(at));

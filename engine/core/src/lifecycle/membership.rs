@@ -25,6 +25,7 @@ use crate::metadata::registration::{
     NO_AUTHORIZER, RunState, StoredRegistration, cluster_features,
 };
 use crate::metadata::replica_defaults::DEFAULT_MIN_ISR;
+use crate::placement::Anchors;
 use crate::settings::cluster::{
     CORELOG_LEVELS, CORELOG_VERSION, ClusterSettings, Pace, has_corelog_controllers,
 };
@@ -166,6 +167,13 @@ impl Membership {
     /// Records may be lost: the next start is unclean.
     pub(super) fn note_damage(&mut self) {
         self.stored.state = RunState::Damaged;
+    }
+
+    /// Has the file keep these anchors. Returns whether it does so durably.
+    pub(super) fn store_anchors(&mut self, anchors: &Anchors) -> bool {
+        self.stored.anchors.clone_from(anchors);
+        let durable = self.file.durable.as_ref().filter(|_| self.file.writing.is_none());
+        durable.is_some_and(|durable| durable.anchors == *anchors)
     }
 
     /// The operator stops the broker.

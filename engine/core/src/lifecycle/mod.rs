@@ -312,6 +312,11 @@ impl Lifecycle {
         self.step.wake_at(now);
     }
 
+    /// See [`Directories::prefer`].
+    pub(crate) fn prefer(&mut self, partition: TopicPartition, directory: DirectoryId) {
+        self.directories.prefer(partition, directory);
+    }
+
     pub(crate) fn leave(&mut self, ticket: Ticket, now: Instant) {
         self.tickets.push(ticket);
         self.membership.leave(now);
@@ -332,6 +337,11 @@ impl Lifecycle {
     ) {
         let actions = mem::take(&mut self.step.actions);
         let mut step = Step { actions, ..Step::at(cx.now.instant) };
+        let anchoring = observer.anchoring_mut();
+        if anchoring.unwritten().is_some_and(|anchors| self.membership.store_anchors(anchors)) {
+            anchoring.on_written();
+            step.wake_at(step.now);
+        }
         if !self.membership.has_left() {
             self.decide(image, observer, partitions, cx, &mut step);
             self.links.advance(cx);

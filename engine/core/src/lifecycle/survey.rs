@@ -64,6 +64,8 @@ pub(super) struct Survey {
     visited: Option<TopicId>,
     /// Replicas whose directory the controller must be told; `None` if it is yet to be chosen.
     pub(super) misplaced: Vec<(TopicPartition, Option<DirectoryId>)>,
+    /// Whether one of those is anchored, and may need yet another directory afterwards.
+    pub(super) has_anchored: bool,
     /// How many of those were in a directory that is gone.
     pub(super) replaced: usize,
     /// Replicas in such a directory that wait for a leader: their number, the first, its directory.
@@ -116,7 +118,7 @@ impl Surveyor {
             if state.leader == BrokerId::NONE || others < min_isr as usize {
                 self.needed = self.needed.checked_add_signed(sign).expect("it was counted");
             }
-            let location = local.placement.location_in(topic, index);
+            let location = local.placement.recorded_location_in(topic, index);
             let is_leader = state.replicas[0] == broker;
             if let Location::Hosted(directory) = location {
                 let count = self.counts[usize::from(directory.0)].of(is_leader);
@@ -168,10 +170,15 @@ impl Survey {
     ) -> bool {
         let broker = local.placement.broker();
         let state = topic.partition(partition.index).expect("a partition of the topic");
+        let marked = |id| if local.offline.contains(&partition) { offline_id(id) } else { id };
+        if let Some(id) = local.placement.anchors().get(&partition) {
+            self.misplaced.push((partition, Some(marked(*id))));
+            self.has_anchored = true;
+            return true;
+        }
         match location {
             Location::Hosted(directory) => {
-                let id = local.placement.directories()[usize::from(directory.0)];
-                let id = if local.offline.contains(&partition) { offline_id(id) } else { id };
+                let id = marked(local.placement.directories()[usize::from(directory.0)]);
                 if topic.replicas(partition.index).any(|one| one == (broker, Some(id))) {
                     return false;
                 }

@@ -285,6 +285,12 @@ impl Life {
         Life { change: self.change.max(other.change), cut: self.cut.max(other.cut) }
     }
 
+    /// A version of this start that follows this life and that of its successor.
+    #[must_use]
+    pub fn version_beyond(self, start: u32) -> LogVersion {
+        LogVersion { start, change: self.change + 2 }
+    }
+
     /// An empty log of this start that shares no version and no file name with this life.
     #[must_use]
     pub fn successor(self, start: u32) -> LogImage {

@@ -97,7 +97,8 @@ pub enum ReadError {
     UnknownPartition,
     /// It is just going over to another directory; try again.
     Moved,
-    /// A broker in a cluster moves no replica to another of its directories.
+    /// The metadata record no directories, so no replica can move; or no truncation can undo the
+    /// effects of some records.
     Immovable,
     /// This broker has no replica, or one that may not serve this reader.
     NotLeader,

@@ -8,8 +8,10 @@
 //! Only committed batches leave the buffer, so the local log is never truncated. An update grows
 //! until it has reached the high watermark outside a transaction, so that shards never see the
 //! states that a broker has missed. No stage waits for a later one: a slow disk makes updates
-//! larger, and a slow shard gets fewer deltas.
+//! larger, and a slow shard gets fewer deltas. An update that gives a replica another directory
+//! must first pass the `anchoring`.
 
+mod anchoring;
 mod buffer;
 mod download;
 mod fetcher;
@@ -20,11 +22,12 @@ pub(crate) mod retry;
 mod store;
 
 use crate::file::SnapshotId;
-use crate::id::{CallId, EffectId, Instant, Offset, ShardId};
+use crate::id::{CallId, DirectoryIndex, EffectId, Instant, Offset, ShardId, TopicPartition};
 use crate::io::context::Context;
 use crate::io::event::Outcome;
 use crate::io::job::{Finished, Job, RunJob};
-use crate::io::message::{Answer, METADATA_SHARD};
+use crate::io::message::{Answer, METADATA_SHARD, Message};
+use crate::io::moving::MoveCommit;
 use crate::io::notice::observer::ObserverFailure;
 use crate::io::peer::{MetadataFetch, PeerFailure, PeerResponse};
 use crate::io::request::AppendError;
@@ -32,6 +35,7 @@ use crate::io::setup::ShardSetup;
 use crate::metadata::Image;
 use crate::metadata::image::Address;
 use crate::metadata::replay::{Input, Replay, Replayed};
+use crate::observer::anchoring::Anchoring;
 use crate::observer::buffer::Batch;
 use crate::observer::fetcher::Fetcher;
 use crate::observer::store::{Store, Update};
@@ -59,6 +63,7 @@ pub(crate) struct Observer {
     /// The high watermark that the update must reach. It does not rise while the update has
     /// changes, or a busy quorum would hold them back for ever.
     target: Option<Offset>,
+    anchoring: Anchoring,
     store: Store,
     /// The job that compares images, and the shards that get its delta.
     comparing: Option<(EffectId, Vec<ShardId>)>,
@@ -76,6 +81,7 @@ impl Observer {
         let settings = setup.limits.cluster.clone().filter(|_| setup.id == METADATA_SHARD)?;
         let (store, end) = Store::new(setup);
         Some(Observer {
+            anchoring: Anchoring::new(setup, settings.session_timeout_ms),
             fetcher: Fetcher::new(settings, setup.directories[0], end),
             replaying: None,
             unreadable_snapshots: 0,
@@ -130,6 +136,31 @@ impl Observer {
         self.fetcher.fetch(0, 1)
     }
 
+    pub(crate) fn anchoring_mut(&mut self) -> &mut Anchoring {
+        &mut self.anchoring
+    }
+
+    /// The owner of a log asks whether its move could be committed, or with a target that it be.
+    pub(crate) fn on_move(
+        &mut self,
+        (owner, partition): (ShardId, TopicPartition),
+        to: Option<DirectoryIndex>,
+        publisher: &Publisher,
+        cx: &mut Context<'_>,
+    ) {
+        let (replica, latest) =
+            ((partition, cx.placement.directory_of(owner)), self.store.latest());
+        let is_ready = self.is_running()
+            && self.active_controller().is_some()
+            && !cx.is_fenced
+            && cx.placement.broker_epoch() == cx.broker_epoch
+            && self.anchoring.is_settled(replica, publisher.applied(), latest);
+        match to.filter(|_| is_ready) {
+            Some(to) => self.anchoring.expect(owner, (partition, to), cx),
+            None => cx.send(owner, Message::MoveCommit(MoveCommit::Verdict(is_ready))),
+        }
+    }
+
     pub(crate) fn stop(&mut self) {
         self.is_stopped = true;
     }
@@ -145,7 +176,7 @@ impl Observer {
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let fetch = self.fetcher.next_request().filter(|_| self.may_fetch());
-        let all = [fetch, self.store.next_deadline()];
+        let all = [fetch, self.store.next_deadline(), self.anchoring.next_deadline()];
         all.into_iter().flatten().min().filter(|_| self.is_running())
     }
 
@@ -178,6 +209,11 @@ impl Observer {
         if self.may_fetch() {
             self.fetcher.send_if_due(cx);
         }
+        self.anchoring.advance(
+            publisher.applied().version(),
+            partitions.storage().directories(),
+            cx,
+        );
         let stored = self.advance_store(partitions, cx);
         self.check(stored);
         self.compare(publisher, cx);
@@ -222,7 +258,15 @@ impl Observer {
     ) -> Result<(), ObserverFailure> {
         self.store.advance(partitions, cx)?;
         let is_ready = self.has_reached_target() && !self.update.image.is_in_transaction();
-        if is_ready && !self.update.is_empty() && self.store.is_idle() {
+        if !self.store.is_idle() {
+            return Ok(());
+        }
+        self.anchoring.on_stored();
+        let images = (&**self.store.durable(), &*self.update.image);
+        if is_ready
+            && !self.update.is_empty()
+            && self.anchoring.admit(images, &self.update.redirected, cx)
+        {
             self.store.begin(self.update.take());
             self.target = self.fetcher.high_watermark();
             self.store.advance(partitions, cx)?;
@@ -232,13 +276,17 @@ impl Observer {
 
     /// Has a delta built for the shards that lack the durable image.
     fn compare(&mut self, publisher: &Publisher, cx: &mut Context<'_>) {
+        if self.store.is_idle() {
+            self.anchoring.on_stored();
+        }
         let new = self.store.durable();
         if self.comparing.is_none()
             && let Some((old, shards)) = publisher.behind(new.version())
         {
             let id = cx.next_effect();
             self.comparing = Some((id, shards));
-            let job = Job::Compare(old, new.clone(), publisher.placement().clone());
+            let anchors = self.anchoring.anchors().clone();
+            let job = Job::Compare(old, new.clone(), publisher.placement().clone(), anchors);
             cx.fx.jobs.push(RunJob { id, job });
         }
     }

@@ -21,6 +21,7 @@ use crate::log::{EpochEnd, Offsets};
 use crate::metadata::Image;
 use crate::metadata::replay::Replayed;
 use crate::metadata::snapshot::Snapshot;
+use crate::observer::anchoring::Redirected;
 use crate::observer::buffer::Batch;
 use crate::observer::retry::Retry;
 use crate::partition::{Partitions, Waiter};
@@ -44,6 +45,7 @@ const RETRY_MS: u64 = 1_000;
 #[derive(Debug)]
 pub(super) struct Update {
     pub(super) image: Arc<Image>,
+    pub(super) redirected: Redirected,
     /// The epoch of the last batch.
     epoch: LeaderEpoch,
     /// Its timestamp, if it is known.
@@ -58,6 +60,7 @@ impl Update {
     pub(super) fn new(image: Arc<Image>, epoch: LeaderEpoch) -> Update {
         Update {
             image,
+            redirected: Redirected::new(),
             epoch,
             timestamp: Timestamp::NONE,
             batches: Some(VecDeque::new()),
@@ -76,6 +79,9 @@ impl Update {
     /// Adds replayed batches, of which the last has `epoch`, or with none a snapshot.
     pub(super) fn add(&mut self, replayed: Replayed, epoch: LeaderEpoch, batches: Vec<Batch>) {
         (self.image, self.epoch) = (replayed.image, epoch);
+        for (partition, id) in replayed.redirected {
+            self.redirected.entry(partition).or_default().insert(id);
+        }
         self.timestamp = batches.last().map_or(self.timestamp, |(last, _)| last.max_timestamp);
         self.bytes += batches.iter().map(|(_, bytes)| bytes.len()).sum::<usize>();
         self.batches.iter_mut().for_each(|all| all.extend(batches.iter().cloned()));

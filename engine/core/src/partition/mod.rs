@@ -373,6 +373,8 @@ impl Partitions {
             StorageNews::Index(slot, readers, result) => {
                 readers.into_iter().for_each(|reader| self.resume(slot, reader, result, cx));
             }
+            StorageNews::Paused(slot) => self.on_paused(slot, cx),
+            StorageNews::Resumed(slot) => self.on_resumed(slot, cx),
             StorageNews::Moved(slot) => {
                 self.fail_waiters(slot, &AppendError::Moved, cx);
                 self.fail_deletes(slot, ReadError::Moved, cx);

@@ -6,7 +6,8 @@ use crate::id::{ShardId, TopicPartition};
 use crate::invariant;
 use crate::io::context::Context;
 use crate::io::handover::{Baggage, Origin};
-use crate::io::message::{Answer, Message, OwnerCall};
+use crate::io::lifecycle::LifecycleMessage;
+use crate::io::message::{Answer, METADATA_SHARD, Message, OwnerCall};
 use crate::io::notice::observer::ObserverNotice;
 use crate::io::request::{Acks, Append, Move};
 use crate::log::{LogConfig, ReadError};
@@ -17,19 +18,49 @@ use crate::storage::LogSlot;
 
 impl Partitions {
     pub(super) fn move_call(&mut self, call: OwnerCall, parts: &[Move], cx: &mut Context<'_>) {
-        let noted = parts.iter().map(|Move { partition, to }| {
-            let (slot, _) = self.log(*partition, None)?;
-            // The controller could commit the new directory after a crash has discarded the copy.
-            if cx.placement.is_clustered() && *to != cx.placement.directory_of(self.shard) {
-                return Err(ReadError::Immovable);
-            }
-            self.storage.move_to(slot, *to)
-        });
-        let noted: Vec<_> = noted.collect();
+        let noted = Vec::from_iter(parts.iter().map(|wanted| self.note_move(*wanted, cx)));
         if noted.contains(&Err(ReadError::Immovable)) {
             cx.notice(ObserverNotice::MoveRefused.into());
         }
         cx.send(call.from, Message::Answer(call.id, Answer::Move(noted)));
+    }
+
+    fn note_move(
+        &mut self,
+        Move { partition, to }: Move,
+        cx: &mut Context<'_>,
+    ) -> Result<(), ReadError> {
+        if self.is_replicated(partition)
+            && self.placement.location(partition) == Location::NotHosted
+        {
+            cx.send(METADATA_SHARD, Message::Lifecycle(LifecycleMessage::Prefer(partition, to)));
+        }
+        let (slot, _) = self.log(partition, None)?;
+        if !self.has_directory_records() && to != cx.placement.directory_of(self.shard) {
+            return Err(ReadError::Immovable);
+        }
+        self.storage.move_to(slot, to)
+    }
+
+    /// Before `metadata.version` 17, a cluster's registrations and partitions have no directories.
+    pub(crate) fn has_directory_records(&self) -> bool {
+        let own = self.placement.image().broker(self.placement.broker());
+        !self.placement.is_clustered() || own.is_some_and(|own| !own.directories.is_empty())
+    }
+
+    /// A follower fetches nothing while its log takes no batches.
+    pub(super) fn on_paused(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
+        if self.all.contains_key(&slot) {
+            self.update_role(self.storage.partition_of(slot), cx);
+        }
+    }
+
+    /// A log that was about to move is served again. It may have missed a role or a timer.
+    pub(super) fn on_resumed(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
+        let Some(held) = self.all.get_mut(&slot) else { return };
+        held.replica.leader_mut().into_iter().for_each(|leader| leader.forget_timer());
+        self.update_role(self.storage.partition_of(slot), cx);
+        self.announce_role(slot);
     }
 
     /// Where all partitions are, as far as this shard knows.
@@ -67,7 +98,11 @@ impl Partitions {
     /// A partition is another shard's now. Whoever waited for it has been told.
     pub(crate) fn depart(&mut self, partition: TopicPartition, cx: &Context<'_>) {
         if let Some(slot) = self.slots.remove(&partition) {
+            if self.is_replicated(partition) {
+                self.decided.push_back(PartitionNews::Role(partition));
+            }
             self.all.remove(&slot);
+            self.replication.held.remove(&partition);
             self.forget_remote(partition);
             self.storage.depart(slot, cx);
         }

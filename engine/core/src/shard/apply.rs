@@ -1,7 +1,7 @@
 //! Following the metadata. A change may be about a million partitions, so it is taken in in pieces,
 //! between which everything else goes on as if it had not come yet.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use crate::id::{Instant, Now, ShardId, TopicId, TopicPartition};
@@ -153,6 +153,7 @@ impl Applying {
             self.at = Position { change: self.at.change + 1, ..Default::default() };
             looks = looks.saturating_sub(1);
         }
+        changes.extend(self.reanchored(shard, has_log, &after, &defaults));
         self.deltas.pop_front();
         self.before = after;
         self.at = Position::default();
@@ -160,6 +161,32 @@ impl Applying {
             self.due = None;
         }
         (changes, Some(delta))
+    }
+
+    /// The changes of replicas that have another directory although their record has the same: the
+    /// shard has skipped both a move and a late assignment.
+    fn reanchored(
+        &mut self,
+        shard: ShardId,
+        has_log: impl Fn(TopicPartition) -> bool,
+        after: &Placement,
+        defaults: &LogConfig,
+    ) -> Vec<Change> {
+        let anchored = self.before.anchors().keys().chain(after.anchors().keys());
+        let mut changes = Vec::new();
+        for partition in BTreeSet::from_iter(anchored.copied()) {
+            let [old, new] =
+                [&self.before, after].map(|it| it.image().topic_by_id(partition.topic));
+            let Some((old, new)) = old.zip(new) else { continue };
+            if old.replicas(partition.index).eq(new.replicas(partition.index))
+                && self.before.location(partition) != after.location(partition)
+            {
+                let (fate, here) = (Fate::Moved(new.configs.clone()), (shard, has_log(partition)));
+                self.at.config = None;
+                changes.extend(self.change(partition, &fate, here, after, defaults));
+            }
+        }
+        changes
     }
 
     /// What a partition's fate means to a shard. A new log starts on its default owner; later
@@ -245,12 +272,6 @@ fn moved(
             });
             was_here.then_some(Change::Altered(partition))
         }
-        // A broker in a cluster moves nothing: the replica was removed, and added again
-        // in another directory, within this one delta.
-        (Some(_), Some(_)) if after.is_clustered() => match is_here {
-            true => Some(Change::Created(partition, config())),
-            false => was_here.then_some(Change::Removed(partition)),
-        },
         (Some(_), Some(_)) if is_here => Some(Change::Arrived(partition, config())),
         (Some(_), Some(_)) => was_here.then_some(Change::Departed(partition)),
     }
@@ -265,22 +286,32 @@ mod tests {
     use crate::settings::cluster::ClusterSettings;
 
     #[test]
-    fn in_a_cluster_a_replica_in_another_directory_starts_empty() {
+    fn a_replica_changes_its_directory_by_its_record_and_its_anchor_together() {
         let (id, directories) = (TopicId([9; 16]), [3, 4].map(|byte| DirectoryId([byte; 16])));
-        let [old, new] = directories.map(|directory| {
-            let state = first_state(Broker { id: BrokerId(1), directory }, id, PartitionIndex(0));
+        let partition = TopicPartition { topic: id, index: PartitionIndex(0) };
+        let images = directories.map(|directory| {
+            let state = first_state(Broker { id: BrokerId(1), directory }, id, partition.index);
             let records = [Record::Topic { name: "t".into(), id }, Record::Partition(state)];
             Delta::from_records(&Image::default(), &records).expect("a topic").image
         });
-        let mut setup = ShardSetup { shards: 2, image: old.clone(), ..ShardSetup::small([]) };
+        let mut setup = ShardSetup { shards: 2, image: images[0].clone(), ..ShardSetup::small([]) };
         setup.directories = directories.into();
         setup.limits.cluster = Some(ClusterSettings::new(Vec::new()).into());
-        let [first, second] = [0, 1].map(|shard| {
-            let mut applying = Applying::new(&setup);
-            applying.push(Delta::from_snapshot(&old, &new).into(), Arc::default());
-            applying.next_piece(ShardId(shard), |_| false, Now::default()).0
-        });
-        assert!(matches!(first[..], [Change::Removed(_), ..]), "{first:?}");
-        assert!(matches!(second[..], [Change::Created(..), ..]), "{second:?}");
+        // The recorded directory, that of the anchor, and whether the replica has left the first.
+        for row @ (recorded, anchor, moves) in
+            [(1, None, true), (1, Some(0), false), (0, Some(1), true)]
+        {
+            let delta = Arc::new(Delta::from_snapshot(&images[0], &images[recorded]));
+            let anchors =
+                anchor.map(|at: usize| (partition, directories[at])).into_iter().collect();
+            let defaults = setup.placement().anchored_defaults_for(&delta, Arc::new(anchors));
+            let [first, second] = [0, 1].map(|shard| {
+                let mut applying = Applying::new(&setup);
+                applying.push(delta.clone(), defaults.clone());
+                applying.next_piece(ShardId(shard), |_| false, Now::default()).0
+            });
+            assert_eq!(matches!(first[..], [Change::Departed(_), ..]), moves, "{row:?}");
+            assert_eq!(matches!(second[..], [Change::Arrived(..), ..]), moves, "{row:?}");
+        }
     }
 }

@@ -63,9 +63,11 @@ impl Shard {
     pub(super) fn apply(&mut self, change: Change, cx: &mut Context<'_>) {
         let partition = change.partition();
         let had_log = self.partitions.slot(partition).is_some();
-        match change {
+        match self.unless_added_again(change) {
             // The shard that has the log keeps it, or reports its removal.
             Change::Created(..) if self.partitions.storage().transfers().is_lent(partition) => {}
+            // The shard that sends the copy ends it.
+            Change::Created(..) if self.partitions.storage().is_arriving(partition) => {}
             Change::Created(partition, config) => {
                 let new = Adopted::created(partition, self.start, config);
                 let topic = cx.placement.image().topic_by_id(partition.topic);
@@ -74,7 +76,10 @@ impl Shard {
             }
             Change::Arrived(partition, config) => {
                 self.partitions.arrive(partition, config);
-                self.partitions.update_role(partition, cx);
+                match self.is_clustered {
+                    true => self.partitions.update_state(partition, cx),
+                    false => self.partitions.update_role(partition, cx),
+                }
                 self.take_over(partition, cx);
             }
             Change::Departed(partition) => self.partitions.depart(partition, cx),

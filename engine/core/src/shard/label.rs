@@ -150,7 +150,7 @@ impl Message {
             Message::Call(_, Call::Verify(one)) => Label::at("a verification", Some(one.partition)),
             Message::Call(_, Call::Move(_)) => Label::of("a request to move partitions"),
             Message::Move(partition, _) => Label::at("a step of a move", Some(*partition)),
-            Message::MoveDone(_) => Label::of("a step of a move"),
+            Message::MoveDone(_) | Message::MoveCommit(_) => Label::of("a step of a move"),
             Message::Handover(_) | Message::ShareHandover(_) => Label::of("a step of a handover"),
             Message::Gate(_) => Label::of("the gates of handovers"),
             Message::Answer(_, answer) => Label::of(answer.kind()),

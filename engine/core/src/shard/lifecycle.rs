@@ -35,6 +35,10 @@ impl Shard {
             LifecycleMessage::Partition(partition, health) => {
                 self.lifecycle().on_partition(partition, health, now);
             }
+            LifecycleMessage::Prefer(partition, directory) => {
+                let id = cx.placement.directories()[usize::from(directory.0)];
+                self.lifecycle.iter_mut().for_each(|lifecycle| lifecycle.prefer(partition, id));
+            }
             LifecycleMessage::FindLogEnds(wanted) => {
                 let found = find_log_ends(&wanted, &self.partitions);
                 cx.send(from, Message::Lifecycle(LifecycleMessage::LogEnds(found)));

@@ -26,7 +26,8 @@ impl Shard {
             Message::Registered(epoch) => self.on_registered(epoch, cx),
             Message::DirectoryOffline => self.on_directory_offline(from, cx),
             Message::ShardOffline => self.on_shard_offline(from, cx),
-            Message::Move(partition, step) => storage.on_move_step((from, partition), step, cx),
+            Message::Move(partition, step) => self.on_move_step((from, partition), step, cx),
+            Message::MoveCommit(message) => self.on_move_commit(from, message, cx),
             Message::MoveDone(result) => storage.on_move_done(result, cx),
             Message::ToLender(message) => storage.on_message_to_lender(from, message, cx),
             Message::FromLender(message) => storage.on_message_from_lender(message, cx),
@@ -99,6 +100,9 @@ impl Shard {
     }
 
     fn on_answer(&mut self, from: ShardId, id: CallId, answer: Answer, cx: &mut Context<'_>) {
+        if self.observer.as_mut().is_some_and(|one| one.anchoring_mut().take_answer(id)) {
+            return;
+        }
         let partitions = &mut self.partitions;
         if self.groups.awaits(id) {
             self.groups.on_answer(id, answer, partitions, cx);

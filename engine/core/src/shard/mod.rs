@@ -18,6 +18,7 @@ pub mod label;
 mod leadership;
 mod lifecycle;
 mod messages;
+mod moves;
 mod news;
 pub mod observer;
 mod peers;
@@ -258,6 +259,7 @@ impl Shard {
             });
         }
         self.within(now, effects, |shard, cx| {
+            shard.check_departure();
             shard.partitions.end_of_turn(cx);
             shard.scrubber.end_of_turn(shard.partitions.storage_mut(), cx);
             shard.disk_reports.end_of_turn(shard.partitions.storage(), cx);

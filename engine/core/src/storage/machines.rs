@@ -15,7 +15,7 @@ use crate::storage::cleaner::Cleaner;
 use crate::storage::cleaning_step::CleanerView;
 use crate::storage::cut::Cutting;
 use crate::storage::move_in::{ArrivalAction, ArrivalView, Arrivals};
-use crate::storage::move_out::{DepartureView, Departures};
+use crate::storage::move_out::{DepartureView, Departures, Readiness};
 use crate::storage::{LogSlot, Operation, Storage};
 
 impl Storage {
@@ -67,6 +67,7 @@ impl Storage {
             pending: &mut self.pending,
             disk: &self.disk,
             deleted_files: &self.deleted_files,
+            departed: &self.departed,
             transfers: &self.transfers,
         };
         step(&mut self.arrivals, &mut view)
@@ -119,6 +120,28 @@ impl Storage {
         self.with_departures(|departures, view| departures.on_move_done(result, view, cx));
     }
 
+    /// The log that is being copied to another directory.
+    pub(crate) fn departing(&self) -> Option<(LogSlot, TopicPartition)> {
+        self.departures.slot().zip(self.departures.partition())
+    }
+
+    /// Tells what the shard's other machines still do with that log.
+    pub(crate) fn set_readiness(&mut self, readiness: Readiness) {
+        self.departures.set_readiness(readiness);
+    }
+
+    /// See [`Departures::is_committing`].
+    pub(crate) fn is_committing(&self, slot: LogSlot) -> bool {
+        self.departures.is_committing(slot)
+    }
+
+    /// See [`Departures::on_verdict`].
+    pub(crate) fn on_verdict(&mut self, is_granted: bool, cx: &mut Context<'_>) {
+        self.with_departures(|departures, view| departures.on_verdict(is_granted, view, cx));
+        // A shard's own verdict may come after the storage has ended its turn.
+        self.wants_turn = true;
+    }
+
     /// See [`Departures::awaits`].
     pub(crate) fn awaits(&self, call: CallId) -> bool {
         self.departures.awaits(call)
@@ -164,8 +187,15 @@ impl Storage {
     }
 
     /// Has the manifest say that a copy is this log.
-    fn record_copy(&mut self, adopted: Adopted) {
+    fn record_copy(&mut self, mut adopted: Adopted) {
         let partition = adopted.partition;
+        // A replica that was reassigned away and back has begun anew in another directory, so its
+        // versions say nothing about those of its earlier logs in this one.
+        if let Some(life) = self.departed.life(partition).filter(|_| self.limits.cluster.is_some())
+        {
+            adopted.log.version = adopted.log.version.max(life.version_beyond(self.version.start));
+            self.departed.forget_empty_log(partition);
+        }
         let slot = self.insert(adopted);
         self.arrivals.set_slot(partition, slot).and_then(|before| self.take_log(before));
         if let Some(stored) = self.logs.get_mut(&slot) {
@@ -177,6 +207,11 @@ impl Storage {
     /// See [`Arrivals::is_arriving`].
     pub(crate) fn is_arriving(&self, partition: TopicPartition) -> bool {
         self.arrivals.is_arriving(partition)
+    }
+
+    /// See [`Arrivals::has_whole_copy`].
+    pub(crate) fn has_whole_copy(&self, partition: TopicPartition) -> bool {
+        self.arrivals.has_whole_copy(partition)
     }
 
     /// See [`Arrivals::arrive`].

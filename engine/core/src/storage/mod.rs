@@ -116,6 +116,7 @@ use turnover::Turnover;
 
 pub(crate) use append::{Admission, Appending, Source};
 pub(crate) use memory::{CACHING_STEPS, Share, caching_step};
+pub(crate) use move_out::Readiness;
 
 /// A log's number within its shard. Numbers of deleted ones are not used again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -132,6 +133,10 @@ pub(crate) enum StorageNews {
     Settled(LogSlot),
     /// A log is cut, and takes batches again.
     Cut(LogSlot),
+    /// In a cluster, a log takes no batches, as its move is about to end.
+    Paused(LogSlot),
+    /// It takes them again, as that move has not ended.
+    Resumed(LogSlot),
     /// A log is served no more: it goes over to another directory.
     Moved(LogSlot),
     /// A log, or all of them, is offline.

@@ -19,6 +19,7 @@ use crate::log::{LogConfig, Pages};
 use crate::storage::cut::Cutting;
 use crate::storage::deletion::DeletedFiles;
 use crate::storage::disk::DiskRoom;
+use crate::storage::removal::Departed;
 use crate::storage::transfers::Transfers;
 use crate::storage::{LogSlot, Operation, Pending, Stored};
 
@@ -28,6 +29,7 @@ pub(super) struct ArrivalView<'a> {
     pub(super) pending: &'a mut Pending,
     pub(super) disk: &'a DiskRoom,
     pub(super) deleted_files: &'a DeletedFiles,
+    pub(super) departed: &'a Departed,
     /// Knows the partitions of which another shard of the directory has a log, or its files.
     pub(super) transfers: &'a Transfers,
     pub(super) is_offline: bool,
@@ -46,6 +48,7 @@ impl ArrivalView<'_> {
     fn has_files_of(&self, partition: TopicPartition) -> bool {
         self.departing == Some(partition)
             || self.deleted_files.has_log(partition)
+            || self.departed.is_deferred(partition)
             || self.transfers.is_lent(partition)
     }
 }
@@ -82,6 +85,8 @@ struct Arrival {
     awaits: Awaits,
     /// Bytes that the log had at the beginning, less those that were written.
     bytes_to_come: u64,
+    /// Whether the last step was the handover.
+    is_whole: bool,
 }
 
 #[derive(Debug)]
@@ -102,6 +107,7 @@ enum Awaits {
 impl Arrival {
     fn answer(&mut self, result: Result<(), String>, cx: &mut Context<'_>) {
         self.awaits = Awaits::Owner;
+        self.is_whole &= result.is_ok();
         cx.send(self.from, Message::MoveDone(result));
     }
 }
@@ -135,6 +141,7 @@ impl Arrivals {
         cx: &mut Context<'_>,
     ) -> Option<ArrivalAction> {
         let (mut awaits, mut action) = (Awaits::Change, None);
+        let is_whole = matches!(step, MoveStep::Handover(..));
         match (step, self.refuses_copies(view)) {
             (MoveStep::Abort, _) => return self.drop_arrival(from, partition),
             (_, Some(why)) => {
@@ -142,7 +149,8 @@ impl Arrivals {
                 return None;
             }
             (MoveStep::Begin(bytes_to_come), _) => {
-                let new = Arrival { from, slot: None, awaits: Awaits::Readers, bytes_to_come };
+                let awaits = Awaits::Readers;
+                let new = Arrival { from, slot: None, awaits, bytes_to_come, is_whole };
                 let old = self.copies.insert(partition, new).and_then(|old| old.slot);
                 return old.map(ArrivalAction::Remove);
             }
@@ -166,6 +174,10 @@ impl Arrivals {
             (MoveStep::Remove(file), _) => {
                 view.change_copy(partition, FileAction::RemoveSegment(file), cx);
             }
+            (MoveStep::Reopen, _) => {
+                awaits = Awaits::Manifest;
+                action = Some(ArrivalAction::Record(self.empty_log(partition).into()));
+            }
             (MoveStep::Handover(log, epoch), _) => {
                 let adopted = Adopted { log: *log, epoch, ..self.empty_log(partition) };
                 awaits = Awaits::Barrier(Box::new(adopted));
@@ -174,7 +186,7 @@ impl Arrivals {
         }
         let arrival = self.copies.get_mut(&partition).filter(|arrival| arrival.from == from);
         let arrival = arrival.expect("a step goes to the shard on which its move began");
-        arrival.awaits = awaits;
+        (arrival.awaits, arrival.is_whole) = (awaits, is_whole);
         if let Some(ArrivalAction::Written(bytes)) = action {
             arrival.bytes_to_come = arrival.bytes_to_come.saturating_sub(bytes);
         }
@@ -265,6 +277,12 @@ impl Arrivals {
     /// Whether there is a copy of this partition.
     pub(super) fn is_arriving(&self, partition: TopicPartition) -> bool {
         self.copies.contains_key(&partition)
+    }
+
+    /// Whether its copy is whole and durable.
+    pub(super) fn has_whole_copy(&self, partition: TopicPartition) -> bool {
+        let arrival = self.copies.get(&partition);
+        arrival.is_some_and(|one| one.is_whole && matches!(one.awaits, Awaits::Owner))
     }
 
     /// The metadata say that a partition is here: its copy is its log.

@@ -4,6 +4,9 @@
 //! → the metadata say where it is → its files go, once nobody reads them
 //!
 //! The metadata record alone decides: before it a start removes the copy, after it the original.
+//! `commit` has the steps that lead to that record.
+
+mod commit;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -12,18 +15,18 @@ use crate::io::context::Context;
 use crate::io::effect::{Notice, ReadFile, ReadIndex};
 use crate::io::event::{Health, Outcome};
 use crate::io::loan::ToLender;
-use crate::io::message::{Answer, Message};
+use crate::io::message::Message;
 use crate::io::moving::MoveStep;
-use crate::io::request::{AppendError, FutureLog, MetadataError};
+use crate::io::request::FutureLog;
 use crate::io::setup::ShardLimits;
 use crate::log::{Copies, Difference, Log, ReadError};
-use crate::metadata::Command;
 use crate::storage::cut::Cutting;
 use crate::storage::flusher::Flusher;
 use crate::storage::move_check::MoveCheck;
 use crate::storage::rate_share::RateShare;
 use crate::storage::suspects::Suspects;
 use crate::storage::{LogSlot, Operation, Pending, StorageNews, Stored};
+pub(crate) use commit::Readiness;
 
 /// The parts of the storage that departures borrow for one step.
 pub(super) struct DepartureView<'a> {
@@ -81,6 +84,7 @@ struct Departure {
     stage: Stage,
     /// Whether a read, the next owner or the controller is waited for.
     is_waiting: bool,
+    attempts: commit::Attempts,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,8 +93,10 @@ enum Stage {
     /// The log takes no batches from here on.
     Settling,
     HandingOver,
-    /// The controller has been asked. There is no way back.
+    /// A single node's controller has been asked. There is no way back.
     Assigning(CallId),
+    /// In a cluster, shard 0 has been asked, and decides whether the log moves or stays.
+    Committing,
 }
 
 impl Departure {
@@ -222,7 +228,18 @@ impl Departures {
         let partition = log.partition();
         let (copies, check, stage) = (Copies::default(), MoveCheck::default(), Stage::Copying);
         let (next_owner, is_waiting) = (cx.placement.default_owner_in(to, partition), false);
-        let first = Departure { slot, partition, to, next_owner, copies, check, stage, is_waiting };
+        let attempts = commit::Attempts::default();
+        let first = Departure {
+            slot,
+            partition,
+            to,
+            next_owner,
+            copies,
+            check,
+            stage,
+            is_waiting,
+            attempts,
+        };
         self.current.insert(first).ask(MoveStep::Begin(log.size()), cx);
     }
 
@@ -258,7 +275,7 @@ impl Departures {
         cx: &mut Context<'_>,
     ) {
         let (slot, piece) = (current.slot, self.piece_bytes);
-        let Some(stored) = view.logs.get_mut(&slot) else { return };
+        let Some(stored) = view.logs.get(&slot) else { return };
         let log = &stored.log;
         match (current.stage, &stored.cutting) {
             (Stage::Copying, Cutting::No) if self.pause.is_none() => {
@@ -266,21 +283,13 @@ impl Departures {
                     Some(difference) => self.copy(current, difference, view, cx),
                     // A cleaning that has been stopped has yet to remove its file.
                     None if view.cleaning == Some(slot) => {}
-                    None => {
-                        current.stage = Stage::Settling;
-                        stored.settle(slot, view.flusher);
-                        self.pause = Some(cx.now.instant);
-                    }
+                    None => self.pause_log(current, view, cx),
                 }
             }
             (Stage::Settling, Cutting::Settled) => {
                 match log.difference(&mut current.copies, piece, true) {
                     Some(difference) => self.copy(current, difference, view, cx),
-                    None => {
-                        current.stage = Stage::HandingOver;
-                        current
-                            .ask(MoveStep::Handover(Box::new(log.image()), log.leader_epoch()), cx);
-                    }
+                    None => self.hand_over(current, view, cx),
                 }
             }
             (Stage::HandingOver, _) => self.assign(current, view, cx),
@@ -379,57 +388,6 @@ impl Departures {
         }
     }
 
-    /// Not even readers are served from here on: the next owner may hear of the record first, and
-    /// take batches that this log would call out of range.
-    fn assign(
-        &mut self,
-        current: &mut Departure,
-        view: &mut DepartureView<'_>,
-        cx: &mut Context<'_>,
-    ) {
-        let (call, to) = (cx.next_call(), cx.placement.directories()[usize::from(current.to.0)]);
-        (current.stage, current.is_waiting) = (Stage::Assigning(call), true);
-        self.moved.insert(current.slot);
-        view.news.push_back(StorageNews::Moved(current.slot));
-        let command = Command::AssignDirectories(vec![(current.partition, Some(to))]);
-        cx.send_command(call, command);
-    }
-
-    /// Whether this call is to the controller, for a move.
-    pub(super) fn awaits(&self, call: CallId) -> bool {
-        self.current.as_ref().is_some_and(|one| one.stage == Stage::Assigning(call))
-    }
-
-    /// The controller has answered, after all shards have taken in what it has decided. Gives the
-    /// partition if it is served here again.
-    pub(super) fn on_assigned(
-        &mut self,
-        answer: &Answer,
-        view: &mut DepartureView<'_>,
-        cx: &mut Context<'_>,
-    ) -> Option<TopicPartition> {
-        let mut current = self.current.take()?;
-        let Departure { slot, partition, to, .. } = current;
-        if let Answer::Metadata(Err(MetadataError::Unwritten(AppendError::DiskFull))) = answer {
-            self.moved.remove(&slot);
-            self.fail_move(current, "the disk with the metadata is full".to_owned(), view, cx);
-            return Some(partition);
-        }
-        self.forget(slot);
-        if !cx.placement.image().has(partition) {
-            current.ask(MoveStep::Abort, cx);
-        } else if matches!(answer, Answer::Metadata(Ok(_))) {
-            cx.notice(Notice::Moved(partition, to));
-        } else if let Some(stored) = view.logs.get_mut(&slot) {
-            // The record may be on disk all the same. Both logs stay, and the next start knows.
-            stored.health = Health::Offline;
-            self.moved.remove(&slot);
-            let why = "the metadata cannot be written; it is offline until the next start";
-            cx.notice(Notice::NotMoved(partition, to, why.to_owned()));
-        }
-        None
-    }
-
     fn fail_move(
         &mut self,
         current: Departure,
@@ -451,11 +409,12 @@ impl Departures {
         cx: &mut Context<'_>,
     ) {
         current.ask(MoveStep::Abort, cx);
-        if current.stage != Stage::Copying {
-            view.flusher.settling.remove(&current.slot);
-            view.logs.get_mut(&current.slot).into_iter().for_each(Stored::reopen);
-            // Records may have been deleted meanwhile, of which the manifest is to hear.
+        if current.attempts.has_failed() {
+            // The next move does not wait for this one's next attempt.
             self.pause = Some(cx.now.instant);
+        }
+        if current.stage != Stage::Copying {
+            self.reopen_log(current.slot, view, cx);
         }
     }
 }

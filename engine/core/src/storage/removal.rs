@@ -27,8 +27,8 @@ pub(super) struct Departed {
     lives: Map<TopicPartition, Life>,
     /// The removals of their directories that are in flight.
     removals: Map<TopicPartition, u32>,
-    /// The replicas that were reassigned and have not returned. Every manifest has an empty log for
-    /// them, which overrides their entries in the journal.
+    /// The replicas that have left a cluster's broker or this directory, and have not returned.
+    /// Every manifest has an empty log for them, which overrides their entries in the journal.
     reassigned: BTreeSet<TopicPartition>,
     /// Those whose empty log is in no manifest write yet, and those in the write in flight.
     unrecorded: BTreeSet<TopicPartition>,
@@ -65,6 +65,11 @@ impl Departed {
 
     pub(super) fn is_recorded(&self, partition: TopicPartition) -> bool {
         !self.unrecorded.contains(&partition) && !self.recording.contains(&partition)
+    }
+
+    /// Whether the removal of a partition's directory waits for the manifest.
+    pub(super) fn is_deferred(&self, partition: TopicPartition) -> bool {
+        self.deferred.contains(&partition)
     }
 
     /// Whether every manifest has an empty log for a partition.
@@ -134,7 +139,12 @@ impl Storage {
         }
         let life = lives.entry(log.partition()).or_default();
         *life = life.latest(log.life());
-        if cx.placement.location(log.partition()) == Location::NotHosted {
+        let has_left = match cx.placement.location(log.partition()) {
+            Location::Hosted(other) => cx.placement.is_clustered() && other != self.directory,
+            Location::Offline(_) => false,
+            Location::NotHosted => true,
+        };
+        if has_left {
             reassigned.insert(log.partition());
             unrecorded.insert(log.partition());
             self.wants_turn = true;

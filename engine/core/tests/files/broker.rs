@@ -123,6 +123,7 @@ pub(crate) fn plan(directory: &Directory, shards: u16) -> BootPlan {
         directories: [DirectoryId([3; 16])].into(),
         role: Role::Metadata,
         lost: Vec::new(),
+        anchors: Arc::default(),
         now: Timestamp(1),
     }
 }

@@ -9,6 +9,7 @@ use std::time::UNIX_EPOCH;
 
 use corelog_core::boot::{DirectoryFacts, MembershipPlan};
 use corelog_core::metadata::registration::{Registration, RunState, StoredRegistration};
+use corelog_core::placement::Anchors;
 use corelog_core::settings::cluster::ClusterSettings;
 
 use crate::error::{IoContext, RunError};
@@ -47,6 +48,13 @@ pub(crate) fn plan(
         has_unusable_directories: directories.usable.len() < settings.data_dirs.len(),
         quarantined: directories.usable.iter().flat_map(|one| quarantined(&one.layout)).collect(),
     })
+}
+
+/// The anchors of the registration file. They hold in a copy of the directories too.
+pub(crate) fn anchors(layout: &Layout) -> Anchors {
+    let text = fs::read_to_string(file(layout)).unwrap_or_default();
+    let stored = text.rsplit_once("inode=").map(|(text, _)| text.as_bytes());
+    stored.and_then(StoredRegistration::decode).map(|stored| stored.anchors).unwrap_or_default()
 }
 
 /// Notes that every shard has written all its records. The shards must have ended.

@@ -7,8 +7,9 @@ use bytes::Bytes;
 
 use crate::file::SnapshotId;
 use crate::id::TopicPartition;
-use crate::metadata::record::{BrokerId, Record};
+use crate::metadata::record::{BrokerId, DirectoryId, Record};
 use crate::metadata::{Image, batch, snapshot};
+use crate::placement::{MIGRATING, UNASSIGNED, recorded_directory};
 use crate::record::BatchHeader;
 
 /// Committed metadata, and the image that they follow.
@@ -46,6 +47,9 @@ pub struct Replayed {
     /// Controllers that were formatted again with the same cluster id have such a snapshot, and
     /// installing it would delete every log.
     pub is_unrelated: bool,
+    /// Each other directory that the input names for a replica that this broker has, even if it
+    /// takes that back later.
+    pub redirected: Vec<(TopicPartition, DirectoryId)>,
 }
 
 impl Replay {
@@ -60,21 +64,63 @@ impl Replay {
             Input::Snapshot(id, pieces) => {
                 let image = self.decode_snapshot(*id, &pieces.concat());
                 let image = image.map_err(|why| format!("snapshot {}: {why}", id.name()))?;
-                let is_unrelated = self.is_unrelated(&image);
-                Ok(Replayed { image: Arc::new(image), needs_snapshot: true, is_unrelated })
+                let (is_unrelated, redirected) = (self.is_unrelated(&image), self.compare(&image));
+                let image = Arc::new(image);
+                Ok(Replayed { image, needs_snapshot: true, is_unrelated, redirected })
             }
         }
     }
 
     fn replay_batches(&self, batches: &[(BatchHeader, Bytes)]) -> Result<Replayed, String> {
         let (mut image, mut needs_snapshot) = (Image::clone(&self.image), false);
+        let mut redirected = Vec::new();
         for (header, bytes) in batches {
             batch::load_inspecting(&mut image, header, bytes, |before, record| {
                 needs_snapshot |= self.returns_replica(before, record);
+                redirected.extend(self.redirection(before, record));
             })?;
             needs_snapshot |= image.is_in_transaction();
         }
-        Ok(Replayed { image: Arc::new(image), needs_snapshot, is_unrelated: false })
+        Ok(Replayed { image: Arc::new(image), needs_snapshot, is_unrelated: false, redirected })
+    }
+
+    /// The directories of this broker's replica before the input.
+    fn earlier_directories(&self, of: TopicPartition) -> impl Iterator<Item = DirectoryId> {
+        let images = [&self.stored, &self.image].into_iter();
+        images.filter_map(move |image| recorded_directory(image, self.broker, of))
+    }
+
+    /// The replica of this broker to which `record` gives another directory, and that directory.
+    fn redirection(
+        &self,
+        before: &Image,
+        record: &Record,
+    ) -> Option<(TopicPartition, DirectoryId)> {
+        let (partition, replicas, directories) = match record {
+            Record::Partition(state) => {
+                let partition = TopicPartition { topic: state.topic, index: state.index };
+                (partition, &state.replicas[..], &state.directories)
+            }
+            Record::PartitionChange(change) => {
+                let partition = TopicPartition { topic: change.topic, index: change.index };
+                let (directories, old) =
+                    (change.directories.as_ref()?, before.partition(partition)?);
+                (partition, change.new_replicas().map_or(old.replicas, |new| &new[..]), directories)
+            }
+            _ => return None,
+        };
+        let id = *directories.get(replicas.iter().position(|id| *id == self.broker)?)?;
+        let is_new = ![MIGRATING, UNASSIGNED].contains(&id)
+            && recorded_directory(before, self.broker, partition) != Some(id);
+        (is_new && self.earlier_directories(partition).next().is_some()).then_some((partition, id))
+    }
+
+    /// The same for all replicas of a snapshot.
+    fn compare(&self, snapshot: &Image) -> Vec<(TopicPartition, DirectoryId)> {
+        let all = snapshot.topics().flat_map(|topic| topic.partitions_from(0));
+        let own =
+            all.filter_map(|one| Some((one, recorded_directory(snapshot, self.broker, one)?)));
+        own.filter(|(one, id)| self.earlier_directories(*one).any(|old| old != *id)).collect()
     }
 
     fn is_unrelated(&self, snapshot: &Image) -> bool {

@@ -11,7 +11,7 @@ use crate::id::{DirectoryIndex, PartitionIndex, ShardId, TopicId, TopicPartition
 use crate::metadata::delta::{Change, Fate};
 use crate::metadata::{Delta, Topic};
 use crate::placement::even::{Place, Tally, spread};
-use crate::placement::{Location, Placement, turn};
+use crate::placement::{Anchors, Location, Placement, turn};
 use crate::sorted::Sorted;
 
 /// The owners of a broker's logs, as one shard knows them. Cheap to clone.
@@ -57,6 +57,8 @@ pub struct DefaultOwners {
     topics: Sorted<(TopicId, Arc<[Option<Seat>]>)>,
     /// By shard id: the present replicas whose default owner it is.
     totals: Vec<Tally>,
+    /// They are published with the metadata too.
+    pub(super) anchors: Arc<Anchors>,
 }
 
 /// The place that a replica was given.
@@ -98,7 +100,8 @@ impl Placement {
     #[must_use]
     pub fn at_start(self) -> Placement {
         let totals = vec![Tally::default(); self.shards().len()];
-        let mut defaults = DefaultOwners { topics: Sorted::default(), totals };
+        let anchors = self.anchors().clone();
+        let mut defaults = DefaultOwners { topics: Sorted::default(), totals, anchors };
         for topic in self.image.topics_by_id() {
             self.seat_replicas(topic, self.replicas_of(topic).collect(), &mut defaults);
         }

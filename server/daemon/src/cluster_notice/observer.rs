@@ -56,8 +56,12 @@ pub(super) fn words(_image: &Image, notice: &ObserverNotice) -> (Severity, Refus
             (Severity::Warn, what, rights::remedy(failure, remedy))
         }
         ObserverNotice::MoveRefused => {
-            let what = "a broker in a cluster does not move replicas between its directories";
-            (Severity::Warn, what.to_owned(), "reassign the replica to another broker and back")
+            let what = "a move between directories is refused, as the metadata record none";
+            (Severity::Warn, what.to_owned(), "raise metadata.version to 3.7-IV2 or later")
+        }
+        ObserverNotice::Anchored(count) => {
+            let what = format!("{count} replicas stay in their directories after unfinished moves");
+            (Severity::Info, what, "nothing to do")
         }
         ObserverNotice::ForwardingFull(limit) => {
             let what = format!("{limit} admin requests wait for the controller; more are refused");

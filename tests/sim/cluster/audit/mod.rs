@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use corelog_core::id::{Offset, ProducerId, ShardId, TopicPartition};
+use corelog_core::io::moving::MoveStep;
 use corelog_core::io::peer::ReplicaFetch;
 use corelog_core::log::{Log, LogImage};
 use corelog_core::metadata::Image;
@@ -192,6 +193,27 @@ impl Audit {
         replica.view.high_watermark = log.committed.high_watermark;
         let applied = broker.images[usize::from(shard.0)].partition(partition);
         ledger.check_high_watermark(id, old, applied.map_or(-1, |state| state.epochs.partition))
+    }
+
+    /// A shard asks for the next step of a log's copy in another directory.
+    pub(super) fn on_move_step(
+        &mut self,
+        owner @ (broker, _): (&Broker, ShardId),
+        partition: TopicPartition,
+        step: &MoveStep,
+        counters: &mut Counters,
+    ) -> Step<()> {
+        match step {
+            MoveStep::Handover(log, _) => {
+                if self.ledgers.get(&partition).is_some_and(|one| one.is_led_by(broker.node.id)) {
+                    counters.count(Path::LeaderCopied);
+                }
+                return self.on_handover(owner, partition, log);
+            }
+            MoveStep::Reopen => counters.count(Path::MoveWithdrawn),
+            _ => {}
+        }
+        Ok(())
     }
 
     /// K7: a follower reports only durable offsets.

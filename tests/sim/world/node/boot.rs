@@ -8,6 +8,7 @@ use corelog_core::file::EntryFile;
 use corelog_core::id::{DirectoryIndex, TopicPartition};
 use corelog_core::journal::commit::Incarnation;
 use corelog_core::metadata::record::Broker;
+use corelog_core::metadata::registration::StoredRegistration;
 use corelog_mem::BLOCK;
 
 use super::Node;
@@ -68,7 +69,11 @@ impl Node {
     fn boot_plan(&mut self, env: &mut Env) -> BootPlan {
         let shards = self.geometry.shards.max(self.directories.count());
         self.geometry.limits.remote = env.tiering.as_mut().map(|tiering| tiering.start(self.id));
+        let disk = &self.directories[FIRST].disk;
+        let stored = disk.find(Name::Registration).map(|file| disk.read(file, 0, 1 << 20));
+        let stored = stored.and_then(|bytes| StoredRegistration::decode(&bytes));
         BootPlan {
+            anchors: stored.map(|stored| stored.anchors).unwrap_or_default().into(),
             start: self.start,
             settled: self.directories[FIRST].settled,
             incarnations: (0..shards).map(|_| Incarnation(env.rng.setup.id())).collect(),

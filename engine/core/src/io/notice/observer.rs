@@ -62,8 +62,10 @@ pub enum ObserverNotice {
     },
     /// So many requests wait to be forwarded, and another is refused. At a bounded rate.
     ForwardingFull(usize),
-    /// A request to move replicas between this broker's directories is refused.
+    /// A move between this broker's directories is refused, as the metadata record none.
     MoveRefused,
+    /// The controller has committed so many moves that the broker had given up.
+    Anchored(usize),
 }
 
 /// Why the broker cannot follow the metadata log any further.

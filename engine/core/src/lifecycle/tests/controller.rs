@@ -39,6 +39,7 @@ pub(crate) fn first_start() -> MembershipSetup {
             host: Some(1),
             directories: [(DIRECTORY, 0)].into(),
             state: RunState::Running,
+            anchors: Default::default(),
         },
         successor: None,
         paths: vec!["/a".to_owned(), "/b".to_owned()],

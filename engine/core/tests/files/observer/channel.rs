@@ -210,7 +210,7 @@ fn forwarded_requests_are_bounded_in_number_and_time() {
 }
 
 #[test]
-fn moves_between_directories_and_commands_of_the_controller_are_refused() {
+fn moves_without_recorded_directories_and_commands_of_the_controller_are_refused() {
     let (controller, mut directory) = with_records();
     let mut broker = Broker::join(&mut directory, &controller);
     let moves = [0, 1].map(|to| Move { partition: partition(0), to: DirectoryIndex(to) });

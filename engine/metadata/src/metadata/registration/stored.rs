@@ -1,10 +1,11 @@
 //! `registration.properties`: the state that a cluster's broker needs to claim a clean shutdown
-//! after a restart. Losing the file only makes a start unclean.
+//! after a restart, and its [`Anchors`]. Losing the file makes a start unclean.
 
 use std::collections::BTreeMap;
 
-use crate::id::{BrokerEpoch, TopicId};
+use crate::id::{BrokerEpoch, PartitionIndex, TopicId, TopicPartition};
 use crate::metadata::record::DirectoryId;
+use crate::placement::Anchors;
 
 /// The version of the file. Any other is treated as a missing file.
 const VERSION: &str = "1";
@@ -24,6 +25,8 @@ pub struct StoredRegistration {
     pub directories: BTreeMap<DirectoryId, u128>,
     /// How the run has gone so far.
     pub state: RunState,
+    /// The replicas that are not where the stored metadata, or those being stored, may say.
+    pub anchors: Anchors,
 }
 
 /// How a run has gone.
@@ -62,7 +65,14 @@ impl StoredRegistration {
             ("directories", directories.join(",")),
             ("state", state.1.to_owned()),
         ];
-        let text = lines.map(|(key, value)| format!("{key}={value}\n")).concat();
+        let mut text = lines.map(|(key, value)| format!("{key}={value}\n")).concat();
+        if !self.anchors.is_empty() {
+            let anchor = |(one, id): (&TopicPartition, &DirectoryId)| {
+                format!("{}:{}:{}", one.topic, one.index.0, TopicId(id.0))
+            };
+            let anchors = Vec::from_iter(self.anchors.iter().map(anchor)).join(",");
+            text = format!("{text}anchors={anchors}\n");
+        }
         format!("{text}crc={:08x}\n", crc32c::crc32c(text.as_bytes()))
     }
 
@@ -81,6 +91,12 @@ impl StoredRegistration {
             let (id, print) = entry.split_once(':')?;
             Some((DirectoryId(TopicId::parse(id)?.0), fingerprint(print)?))
         });
+        let anchors = value("anchors").unwrap_or_default().split_terminator(',').map(|entry| {
+            let mut fields = entry.split(':');
+            let topic = TopicId::parse(fields.next()?)?;
+            let index = PartitionIndex(fields.next()?.parse().ok()?);
+            Some((TopicPartition { topic, index }, DirectoryId(TopicId::parse(fields.next()?)?.0)))
+        });
         let epoch = BrokerEpoch(value("broker.epoch")?.parse().ok()?);
         Some(StoredRegistration {
             start: value("start")?.parse().ok()?,
@@ -89,6 +105,7 @@ impl StoredRegistration {
             host: fingerprint(value("host")?),
             directories: directories.collect::<Option<_>>()?,
             state: STATES.iter().find(|(_, name)| Some(*name) == value("state"))?.0,
+            anchors: anchors.collect::<Option<_>>()?,
         })
     }
 }
@@ -104,7 +121,9 @@ mod tests {
             (Some(BrokerEpoch(1346)), Some(0), RunState::Stopped),
             (None, None, RunState::Damaged),
         ];
-        for (epoch, host, state) in rows {
+        for (count, (epoch, host, state)) in (0..).zip(rows) {
+            let at = |index| TopicPartition { topic: TopicId([9; 16]), index };
+            let anchors = (0..count).map(|index| (at(PartitionIndex(index)), DirectoryId([4; 16])));
             let directories = [(DirectoryId([3; 16]), 7), (DirectoryId([4; 16]), 0)].into();
             let stored = StoredRegistration {
                 start: 9,
@@ -113,6 +132,7 @@ mod tests {
                 host,
                 directories,
                 state,
+                anchors: anchors.collect(),
             };
             let bytes = stored.encode().into_bytes();
             assert_eq!(StoredRegistration::decode(&bytes), Some(stored));
