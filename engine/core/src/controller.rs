@@ -62,6 +62,8 @@ pub(crate) struct ActiveController {
     usable: Vec<DirectoryId>,
     /// Shards that lack disk space, with their directories.
     full: BTreeMap<ShardId, DirectoryId>,
+    /// Directories that have little room, beside one that has more.
+    crowded: Vec<DirectoryId>,
     /// Directories that the operator has given up.
     lost: Vec<DirectoryId>,
     waiting: Queue<OwnerCall, Command>,
@@ -76,6 +78,7 @@ impl ActiveController {
             controller: setup.controller.clone()?,
             usable: setup.directories.to_vec(),
             full: BTreeMap::new(),
+            crowded: Vec::new(),
             lost: setup.lost.clone(),
             waiting: Queue::default(),
             stage: Stage::Idle,
@@ -126,6 +129,11 @@ impl ActiveController {
     /// A directory has failed: it gets no new partitions.
     pub(crate) fn avoid(&mut self, directory: DirectoryId) {
         self.usable.retain(|other| *other != directory);
+    }
+
+    /// These directories get new partitions only if no other can.
+    pub(crate) fn set_crowded(&mut self, crowded: Vec<DirectoryId>) {
+        self.crowded = crowded;
     }
 
     /// A shard's directory has become full, or has room again.
@@ -184,7 +192,10 @@ impl ActiveController {
         let (calls, commands) = self.take_together();
         let id = cx.next_effect();
         self.stage = Stage::Deciding(id, calls);
-        let full = self.full.values().copied().collect();
+        let mut full = Vec::from_iter(self.full.values().copied());
+        if self.usable.iter().any(|id| !full.contains(id) && !self.crowded.contains(id)) {
+            full.extend(&self.crowded);
+        }
         let controller = self.controller.clone().using(self.usable.clone()).with_full(full);
         let undecided = Box::new(Undecided { controller, commands, now: cx.now.wall });
         // Every shard has applied the last change, so this placement is the latest.

@@ -219,13 +219,21 @@ fn check_acls(settings: &Settings, Recovered { image, .. }: &Recovered) -> Resul
     }
 }
 
-/// Plans the registration that follows recovery. `bound` has the listeners' addresses.
+/// Names the directories to shard 0, and plans the registration that follows recovery. `bound` has
+/// the listeners' addresses.
 fn plan_registration(
     settings: &Settings,
     directories: &DataDirectories,
     bound: &[SocketAddr],
     recovered: &mut Recovered,
 ) -> Result<(), RunError> {
+    let first = &mut recovered.shards[0];
+    for directory in &directories.usable {
+        let path = std::path::absolute(directory.path()).context("resolving", directory.path())?;
+        let id = DirectoryId(directory.meta.directory_id);
+        first.cordoned.extend(settings.cordoned_dirs.contains(&path).then_some(id));
+        first.paths.push(path.display().to_string());
+    }
     if let Some(cluster) = &settings.limits.cluster {
         recovered.plan_membership(membership::plan(settings, cluster, directories, bound)?);
         return Ok(());

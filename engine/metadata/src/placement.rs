@@ -15,6 +15,7 @@ pub mod planner;
 mod shard_map;
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 
 use crate::id::{BrokerEpoch, DirectoryIndex, PartitionIndex, ShardId, TopicPartition};
@@ -176,6 +177,27 @@ impl Placement {
     /// The directory in use that is only for the metadata.
     pub fn dedicated_directory(&self) -> Option<DirectoryId> {
         self.map.dedicated().map(|index| self.directories[usize::from(index.0)])
+    }
+
+    /// The directories that `cordoned.log.dirs` names, given their `paths`. The broker's dynamic
+    /// config in `image` replaces the static one, which names those in `fixed`.
+    pub fn cordoned(
+        &self,
+        image: &Image,
+        paths: &[String],
+        fixed: &[DirectoryId],
+    ) -> Vec<DirectoryId> {
+        let configs = image.broker_configs(Some(self.broker));
+        let Some(list) = configs.get("cordoned.log.dirs") else { return fixed.to_vec() };
+        let is_named = |path: &str| {
+            list.split(',')
+                .map(str::trim)
+                .any(|one| one == "*" || Path::new(one) == Path::new(path))
+        };
+        let (all, dedicated) = (self.directories.iter().zip(paths), self.dedicated_directory());
+        all.filter(|(id, path)| is_named(path) || Some(**id) == dedicated)
+            .map(|(id, _)| *id)
+            .collect()
     }
 
     /// All shards.

@@ -48,6 +48,7 @@ const RIGHTS: &[(&str, [&str; 4])] = &[
     ("topic delete", ["DELETE", "", "", ""]),
     ("topic skip-damage", ["DELETE", "", "", ""]),
     ("topic reclaim", ["DESCRIBE", "", "", "ALTER"]),
+    ("topic move", ["DESCRIBE", "", "", "ALTER"]),
     ("topic grow", ["ALTER", "", "", ""]),
     ("topic list", ["DESCRIBE", "", "", "DESCRIBE"]),
     ("topic", ["DESCRIBE and DESCRIBE_CONFIGS", "", "DESCRIBE", "DESCRIBE and DESCRIBE_CONFIGS"]),

@@ -88,6 +88,10 @@ fn words(names: &Names<'_>, notice: &Notice) -> (Severity, Refusal) {
         Notice::NotMoved(partition, to, why) => {
             (Severity::Warn, names.not_moved(*partition, *to, why))
         }
+        Notice::Disks(line) => {
+            let what = format!("autopilot: {}", line.text);
+            (Severity::Info, Refusal::new(what, "see `corelog cluster autopilot`"))
+        }
         Notice::Pin(notice) => (Severity::Warn, names.pin(notice)),
         Notice::IndexRebuilt(segment, Lack::Unfinished) => {
             (Severity::Once, names.index_completed(*segment))

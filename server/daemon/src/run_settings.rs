@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use corelog_config::origin::Origin;
+use corelog_core::autopilot::settings::Mode;
 use corelog_core::id::TopicId;
 use corelog_core::io::dynamic::{LEAST_BACKOFF_MS, rate_limit};
 use corelog_core::io::setup::{CleanerLimits, ShardLimits};
@@ -46,7 +47,9 @@ pub(super) fn of(config: &Config) -> Result<Settings, Vec<Refusal>> {
         )]
     })?;
     let settings = assemble(config, &allowed, any_address(config), &Host::at(Path::new("/")))?;
-    Ok(Settings { bootstrap: crate::bootstrap::read(config)?, ..settings })
+    // Only empty metadata begin with these, so an existing node keeps its mode.
+    let bootstrap = [crate::bootstrap::read(config)?, vec![Mode::On.record()]].concat();
+    Ok(Settings { bootstrap, ..settings })
 }
 
 /// The address that stands for all others. A kernel or a sandbox may lack IPv6.

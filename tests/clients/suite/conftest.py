@@ -31,7 +31,7 @@ QUICK = {
 NOT_REPLICATED = {
     "test_epochs": "it expects one broker id, and one leader epoch for each start of that broker",
     "test_lost": "it needs write.caching and the loss of a partition's only replica",
-    "test_directories": "a broker of a cluster refuses moves between its directories",
+    "test_directories": "it sets one broker's directories; tests/cluster has such moves",
     "test_telemetry": "it reads one broker's /metrics, and a client pushes to any broker",
     "test_share_(state|leader)": "it sends every request to one broker",
 }

@@ -1,6 +1,7 @@
 //! The simulator itself: it repeats, and it reaches the rare paths.
 
-use super::{Counters, Path, run};
+use super::{Counters, Path, run, run_with};
+use crate::sim::scenario::Workloads;
 use crate::sim::trace::Detail;
 
 #[test]
@@ -61,6 +62,22 @@ fn a_few_seeds_reach_the_rare_paths() {
             run(seed, Detail::Hash).unwrap_or_else(|broken| panic!("{seed}: {}", broken.why));
         counters.add(&summary.counters);
         missing.retain(|path| counters.get(*path) == 0);
+        if missing.is_empty() {
+            return;
+        }
+    }
+    panic!("never reached: {missing:?}");
+}
+
+#[test]
+fn a_few_seeds_reach_the_rare_paths_of_moves_between_directories() {
+    let mut missing =
+        vec![Path::DirectoryMove, Path::LeaderCopied, Path::MoveWithdrawn, Path::Anchored];
+    let workloads = Workloads { has_moves: true, ..Workloads::default() };
+    for seed in 0..200 {
+        let summary = run_with(seed, workloads, Detail::Hash)
+            .unwrap_or_else(|broken| panic!("{seed}: {}", broken.why));
+        missing.retain(|path| summary.counters.get(*path) == 0);
         if missing.is_empty() {
             return;
         }

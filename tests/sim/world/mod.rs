@@ -263,7 +263,7 @@ impl World {
             }
             Notice::Rebalanced(..) | Notice::Expired(_) | Notice::MoreExpired { .. } => true,
             Notice::LimitReached(..) | Notice::Pin(_) | Notice::Remote(..) => true,
-            Notice::Discarded(..) | Notice::Balanced(_) => true,
+            Notice::Discarded(..) | Notice::Balanced(_) | Notice::Disks(_) => true,
             Notice::Moved(partition, _) => {
                 self.moves += 1;
                 self.model.was_moving(*partition, self.model.wall)

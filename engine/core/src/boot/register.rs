@@ -26,7 +26,7 @@ pub struct RegistrationPlan {
     pub least_epoch: LeaderEpoch,
     /// Features, besides `metadata.version`, that a fresh directory finalizes.
     pub features: Vec<(&'static str, i16)>,
-    /// The SCRAM credentials with which empty metadata begin.
+    /// The SCRAM credentials and the configs with which empty metadata begin.
     pub bootstrap: Vec<Record>,
 }
 

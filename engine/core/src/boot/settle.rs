@@ -397,6 +397,8 @@ impl Settle {
             shards: plan.incarnations.len() as u16,
             shard_map: plan.shard_map.clone(),
             directories: plan.directories.clone(),
+            paths: Vec::new(),
+            cordoned: Vec::new(),
             lost: plan.lost.clone(),
             start: plan.start,
             incarnation: plan.incarnations[usize::from(id.0)],

@@ -314,6 +314,8 @@ pub enum Notice {
     Moved(TopicPartition, DirectoryIndex),
     /// It could not be, for this reason.
     NotMoved(TopicPartition, DirectoryIndex, String),
+    /// The balancer of disks begins a move, advises some, or finds none that it needs.
+    Disks(crate::autopilot::history::Line),
     /// A pin does not have its full effect.
     Pin(PinNotice),
     /// The metadata log stays as long as it is; a snapshot is tried again.

@@ -16,7 +16,7 @@ use crate::io::download::DownloadMessage;
 use crate::io::handover::{GateMessage, HandoverMessage};
 use crate::io::lifecycle::LifecycleMessage;
 use crate::io::loan::{FromLender, ToLender};
-use crate::io::moving::{MoveCommit, MoveStep};
+use crate::io::moving::{DiskBalance, MoveCommit, MoveStep};
 use crate::io::peer::{CommittedIsr, Envelope, IsrChange, PeerError, PeerFailure};
 use crate::io::report::ReportMessage;
 use crate::io::request::{
@@ -82,6 +82,8 @@ pub enum Message {
     MoveDone(Result<(), String>),
     /// About the end of a move in a cluster.
     MoveCommit(MoveCommit),
+    /// About the moves that even out the disks.
+    DiskBalance(DiskBalance),
     /// About logs that pass between the shards of a directory.
     Handover(HandoverMessage),
     /// About the gates at which calls wait for those logs.

@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 
+use crate::autopilot::disks::Order;
 use crate::file::SegmentId;
 use crate::id::{DirectoryIndex, LeaderEpoch, TopicPartition};
 use crate::log::LogImage;
@@ -38,4 +39,15 @@ pub enum MoveCommit {
     /// The answer to both. After a `Commit`, `true` says that every shard has applied the move,
     /// and `false` that the log stays where it is, whatever the controller does.
     Verdict(bool),
+}
+
+/// Between the balancer of disks on shard 0 and the owners of logs.
+#[derive(Clone, Debug)]
+pub enum DiskBalance {
+    /// An order of the balancer.
+    Order(Order),
+    /// The ordered move has ended, with this failure if one is known.
+    Ended(Option<String>),
+    /// An operator has asked for the directories of these replicas.
+    Requested(Vec<TopicPartition>),
 }

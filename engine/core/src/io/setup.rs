@@ -109,6 +109,10 @@ pub struct ShardSetup {
     pub shard_map: Option<Arc<ShardMap>>,
     /// The directories in use; the first has the metadata.
     pub directories: Arc<[DirectoryId]>,
+    /// On shard 0: their paths.
+    pub paths: Vec<String>,
+    /// On shard 0: those that the static `cordoned.log.dirs` names.
+    pub cordoned: Vec<DirectoryId>,
     /// Directories that the operator has given up.
     pub lost: Vec<DirectoryId>,
     /// The number of this start.
@@ -243,6 +247,8 @@ impl ShardSetup {
             shards: 1,
             shard_map: None,
             directories: [DirectoryId([3; 16])].into(),
+            paths: Vec::new(),
+            cordoned: Vec::new(),
             lost: Vec::new(),
             start,
             incarnation: Incarnation([1; 16]),

@@ -2,7 +2,6 @@
 //! directories have failed or are cordoned.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use std::sync::Arc;
 
 use crate::id::{Instant, ShardId, TopicPartition};
@@ -29,8 +28,6 @@ const RETRY_MS: u64 = 1_000;
 /// Replicas for which a directory is remembered before the broker has them.
 const PREFERRED: usize = 100_000;
 
-const CORDONED: &str = "cordoned.log.dirs";
-
 #[derive(Debug)]
 enum Work {
     /// The next pass starts at this instant or later.
@@ -48,6 +45,8 @@ pub(super) struct Directories {
     min_isr: Option<u32>,
     failed: Vec<DirectoryId>,
     full: Vec<DirectoryId>,
+    /// Those that have little room, beside one that has more.
+    crowded: Vec<DirectoryId>,
     cordoned: Vec<DirectoryId>,
     /// The version of the metadata that `cordoned` is from.
     configured: Option<u64>,
@@ -82,6 +81,7 @@ impl Directories {
             min_isr,
             failed: Vec::new(),
             full: Vec::new(),
+            crowded: Vec::new(),
             cordoned: Vec::new(),
             configured: None,
             offline: setup.offline.iter().copied().collect(),
@@ -130,12 +130,16 @@ impl Directories {
         self.surveyed = None;
     }
 
-    /// If the broker gets this replica, it goes to this directory, unless that is unfit by then.
+    /// If the broker gets this replica, it goes to this directory, unless that has failed by then.
     pub(super) fn prefer(&mut self, partition: TopicPartition, directory: DirectoryId) {
         if self.preferred.len() == PREFERRED {
             self.preferred.pop_first();
         }
         self.preferred.insert(partition, directory);
+    }
+
+    pub(super) fn set_crowded(&mut self, crowded: Vec<DirectoryId>) {
+        self.crowded = crowded;
     }
 
     /// `states` is by directory.
@@ -154,7 +158,7 @@ impl Directories {
     /// `placement` may be at other metadata than `image`.
     pub(super) fn advance(&mut self, image: &Arc<Image>, placement: &Placement, step: &mut Step) {
         if self.configured.replace(image.version()) != Some(image.version()) {
-            self.cordoned = self.find_cordoned(image, placement);
+            self.cordoned = placement.cordoned(image, &self.setup.paths, &self.setup.cordoned);
         }
         if let Work::Idle(until) = self.work
             && self.surveyed != Some(image.topics_version())
@@ -221,14 +225,14 @@ impl Directories {
             return;
         }
         let ids = placement.directories();
-        let avoided = [&self.failed, &self.cordoned, &self.full];
+        let avoided = [&self.failed, &self.cordoned, &self.full, &self.crowded];
         let flaws = |at: &usize| avoided.map(|all| all.contains(&ids[*at]));
         let least = (0..ids.len()).map(|at| flaws(&at)).min();
         let best = Vec::from_iter((0..ids.len()).filter(|at| Some(flaws(at)) == least));
         let next = survey.misplaced.split_off(start_of_request(&survey.misplaced));
         for (partition, _) in next.iter().filter(|(_, id)| id.is_none()) {
             let preferred = self.preferred.remove(partition);
-            if let Some(id) = preferred.filter(|id| best.iter().any(|at| ids[*at] == *id)) {
+            if let Some(id) = preferred.filter(|id| !self.failed.contains(id)) {
                 self.chosen.entry(*partition).or_insert(id);
             }
         }
@@ -258,22 +262,6 @@ impl Directories {
                 step.notice(LifecycleNotice::NotAssigned(why));
             }
         }
-    }
-
-    /// The broker's dynamic config replaces the static one.
-    fn find_cordoned(&self, image: &Image, placement: &Placement) -> Vec<DirectoryId> {
-        let configs = image.broker_configs(Some(placement.broker()));
-        let Some(list) = configs.get(CORDONED) else { return self.setup.cordoned.clone() };
-        let is_named = |path: &str| {
-            list.split(',')
-                .map(str::trim)
-                .any(|one| one == "*" || Path::new(one) == Path::new(path))
-        };
-        let all = placement.directories().iter().zip(&self.setup.paths);
-        let dedicated = placement.dedicated_directory();
-        all.filter(|(id, path)| is_named(path) || Some(**id) == dedicated)
-            .map(|(id, _)| *id)
-            .collect()
     }
 }
 

@@ -317,6 +317,11 @@ impl Lifecycle {
         self.directories.prefer(partition, directory);
     }
 
+    /// These directories get new replicas only if no other can.
+    pub(crate) fn set_crowded(&mut self, crowded: Vec<DirectoryId>) {
+        self.directories.set_crowded(crowded);
+    }
+
     pub(crate) fn leave(&mut self, ticket: Ticket, now: Instant) {
         self.tickets.push(ticket);
         self.membership.leave(now);

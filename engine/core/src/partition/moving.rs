@@ -8,6 +8,7 @@ use crate::io::context::Context;
 use crate::io::handover::{Baggage, Origin};
 use crate::io::lifecycle::LifecycleMessage;
 use crate::io::message::{Answer, METADATA_SHARD, Message, OwnerCall};
+use crate::io::moving::DiskBalance;
 use crate::io::notice::observer::ObserverNotice;
 use crate::io::request::{Acks, Append, Move};
 use crate::log::{LogConfig, ReadError};
@@ -19,6 +20,8 @@ use crate::storage::LogSlot;
 impl Partitions {
     pub(super) fn move_call(&mut self, call: OwnerCall, parts: &[Move], cx: &mut Context<'_>) {
         let noted = Vec::from_iter(parts.iter().map(|wanted| self.note_move(*wanted, cx)));
+        let requested = parts.iter().map(|wanted| wanted.partition).collect();
+        cx.send(METADATA_SHARD, Message::DiskBalance(DiskBalance::Requested(requested)));
         if noted.contains(&Err(ReadError::Immovable)) {
             cx.notice(ObserverNotice::MoveRefused.into());
         }

@@ -152,6 +152,7 @@ impl Message {
             Message::Move(partition, _) => Label::at("a step of a move", Some(*partition)),
             Message::MoveDone(_) | Message::MoveCommit(_) => Label::of("a step of a move"),
             Message::Handover(_) | Message::ShareHandover(_) => Label::of("a step of a handover"),
+            Message::DiskBalance(_) => Label::of("the balancing of disks"),
             Message::Gate(_) => Label::of("the gates of handovers"),
             Message::Answer(_, answer) => Label::of(answer.kind()),
             Message::ToLender(_) | Message::FromLender(_) => Label::of("a loan of the key buffer"),

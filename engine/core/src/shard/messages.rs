@@ -28,6 +28,7 @@ impl Shard {
             Message::ShardOffline => self.on_shard_offline(from, cx),
             Message::Move(partition, step) => self.on_move_step((from, partition), step, cx),
             Message::MoveCommit(message) => self.on_move_commit(from, message, cx),
+            Message::DiskBalance(message) => self.on_disk_balance(message, cx),
             Message::MoveDone(result) => storage.on_move_done(result, cx),
             Message::ToLender(message) => storage.on_message_to_lender(from, message, cx),
             Message::FromLender(message) => storage.on_message_from_lender(message, cx),

@@ -9,6 +9,7 @@
 mod apply;
 mod balance;
 mod changes;
+mod disk_balance;
 mod disk_reports;
 mod findings;
 mod gatekeeper;
@@ -33,7 +34,6 @@ mod timers;
 mod users;
 
 use std::collections::VecDeque;
-use std::mem;
 
 use crate::channel::ControllerChannel;
 use crate::controller::ActiveController;
@@ -42,7 +42,7 @@ use crate::delivery::Delivery;
 use crate::group::GroupCoordinator;
 use crate::home::Home;
 use crate::id::{Now, ShardId};
-use crate::io::context::{Context, Names};
+use crate::io::context::Names;
 use crate::io::effect::Effects;
 use crate::io::event::Event;
 use crate::io::gates::Gates;
@@ -106,6 +106,7 @@ pub struct Shard {
     gates: Gates,
     registering: Registering,
     disk_reports: DiskReports,
+    disks: disk_balance::Disks,
     reporter: Reporter,
     names: Names,
     /// What the shard's machines say to each other. Empty between steps.
@@ -116,7 +117,7 @@ impl Shard {
     /// A shard with its partitions; call [`start`](Self::start) before the first event.
     #[must_use]
     pub fn new(setup: ShardSetup) -> Shard {
-        let mut partitions = Partitions::new(&setup);
+        let (mut partitions, disks) = (Partitions::new(&setup), disk_balance::Disks::new(&setup));
         let (placement, controller) = (setup.placement(), ActiveController::new(&setup));
         let disk_reports = DiskReports::new(placement.shards_of(setup.directory()).collect());
         let (publisher, applying) = (Publisher::new(&setup), Applying::new(&setup));
@@ -164,6 +165,7 @@ impl Shard {
             gates: Gates::default(),
             registering: Registering::new(setup.is_fenced, setup.registration),
             disk_reports,
+            disks,
             reporter: Reporter::default(),
             names: Names::default(),
             own: VecDeque::new(),
@@ -277,24 +279,5 @@ impl Shard {
         if self.channel.is_some() {
             self.within(now, effects, Shard::advance_channel);
         }
-    }
-
-    /// Acts, and then takes in what the shard has said to itself, in order.
-    fn within(
-        &mut self,
-        now: Now,
-        effects: &mut Effects,
-        act: impl FnOnce(&mut Shard, &mut Context<'_>),
-    ) {
-        let (own, gates) = (mem::take(&mut self.own), mem::take(&mut self.gates));
-        let (placement, names) = (self.partitions.placement().clone(), self.names);
-        let (shard, is_fenced) = (self.id, self.registering.is_fenced());
-        let (broker_epoch, fx) = (self.registering.broker_epoch(), effects);
-        let cx =
-            &mut Context { shard, placement, is_fenced, broker_epoch, now, fx, own, gates, names };
-        act(self, cx);
-        while self.route_next(cx) {}
-        (self.own, self.gates) = (mem::take(&mut cx.own), mem::take(&mut cx.gates));
-        self.names = cx.names;
     }
 }

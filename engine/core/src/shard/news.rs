@@ -1,7 +1,10 @@
 //! What partitions tell, and what effects and jobs have come to, goes to whoever waits for it.
 
-use crate::id::EffectId;
+use std::mem;
+
+use crate::id::{EffectId, Now};
 use crate::io::context::Context;
+use crate::io::effect::Effects;
 use crate::io::event::Outcome;
 use crate::io::job::Finished;
 use crate::io::request::Reply;
@@ -10,8 +13,27 @@ use crate::shard::Shard;
 use crate::storage::LogSlot;
 
 impl Shard {
+    /// Acts, and then takes in what the shard has said to itself, in order.
+    pub(super) fn within(
+        &mut self,
+        now: Now,
+        effects: &mut Effects,
+        act: impl FnOnce(&mut Shard, &mut Context<'_>),
+    ) {
+        let (own, gates) = (mem::take(&mut self.own), mem::take(&mut self.gates));
+        let (placement, names) = (self.partitions.placement().clone(), self.names);
+        let (shard, is_fenced) = (self.id, self.registering.is_fenced());
+        let (broker_epoch, fx) = (self.registering.broker_epoch(), effects);
+        let cx =
+            &mut Context { shard, placement, is_fenced, broker_epoch, now, fx, own, gates, names };
+        act(self, cx);
+        while self.route_next(cx) {}
+        (self.own, self.gates) = (mem::take(&mut cx.own), mem::take(&mut cx.gates));
+        self.names = cx.names;
+    }
+
     /// Takes in the next thing that one part of the shard has for another; whether there was any.
-    pub(super) fn route_next(&mut self, cx: &mut Context<'_>) -> bool {
+    fn route_next(&mut self, cx: &mut Context<'_>) -> bool {
         if let Some(news) = self.partitions.next_news(cx) {
             self.on_news(news, cx);
         } else if let Some((partition, outlook)) = self.repairs.next_blocked() {

@@ -131,7 +131,6 @@ impl Reporter {
     }
 
     /// The lines about this broker's disks.
-    #[expect(dead_code, reason = "no machine writes any yet")]
     pub(super) fn history_mut(&mut self) -> &mut History {
         Arc::make_mut(&mut self.history)
     }
@@ -240,6 +239,7 @@ impl Shard {
 
     /// Runs on shard 0, once a round.
     fn on_report(&mut self, report: &Arc<Report>, cx: &mut Context<'_>) {
+        self.balance_disks(report, cx);
         if let Some(lifecycle) = &mut self.lifecycle {
             let current_until = cx.now.instant.plus_ms(interval_ms(cx).saturating_mul(2));
             lifecycle.send_report(report.clone(), current_until, cx.now.instant);

@@ -66,6 +66,10 @@ impl Lender {
         }
     }
 
+    pub(super) fn has_movers(&self) -> bool {
+        !self.movers.is_empty()
+    }
+
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.update_at
     }

@@ -105,6 +105,28 @@ impl Storage {
         self.with_departures(|departures, view| departures.move_to(slot, to, view))
     }
 
+    /// See [`Departures::order`].
+    pub(crate) fn order_move(
+        &mut self,
+        wanted: (LogSlot, DirectoryIndex),
+        is_urgent: bool,
+    ) -> Result<(), &'static str> {
+        // The balancer's own shard may get an order after the storage has ended its turn.
+        self.wants_turn = true;
+        self.with_departures(|departures, view| departures.order(wanted, is_urgent, view))
+    }
+
+    /// See [`Departures::cancel_order`].
+    pub(crate) fn cancel_ordered_move(&mut self) {
+        self.wants_turn = true;
+        self.departures.cancel_order();
+    }
+
+    /// On shard 0: whether any shard moves a log to another directory.
+    pub(crate) fn has_movers(&self) -> bool {
+        self.lender.as_ref().is_some_and(|lender| lender.has_movers())
+    }
+
     /// Whether a log refuses appends because it goes to another directory or shard.
     pub(crate) fn is_leaving(&self, slot: LogSlot) -> bool {
         self.departures.is_leaving(slot) || self.transfers.is_frozen(slot)

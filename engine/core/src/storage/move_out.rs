@@ -4,12 +4,14 @@
 //! → the metadata say where it is → its files go, once nobody reads them
 //!
 //! The metadata record alone decides: before it a start removes the copy, after it the original.
-//! `commit` has the steps that lead to that record.
+//! `commit` has the steps that lead to that record, and `ordered` what the balancer's moves add.
 
 mod commit;
+mod ordered;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use crate::file::SegmentId;
 use crate::id::{CallId, DirectoryIndex, Instant, ShardId, TopicPartition};
 use crate::io::context::Context;
 use crate::io::effect::{Notice, ReadFile, ReadIndex};
@@ -62,6 +64,7 @@ pub(super) struct Departures {
     /// Where to, the one under way among them unless it is cancelled.
     wanted: BTreeMap<LogSlot, DirectoryIndex>,
     current: Option<Departure>,
+    ordered: Option<ordered::Ordered>,
     /// The next piece is not read before.
     pause: Option<Instant>,
     /// Logs that have gone over to another directory, for reads that were under way.
@@ -111,6 +114,7 @@ impl Departures {
         Departures {
             wanted: BTreeMap::new(),
             current: None,
+            ordered: None,
             pause: None,
             moved: BTreeSet::new(),
             rate: RateShare::new(limits.move_bytes_per_second),
@@ -181,6 +185,7 @@ impl Departures {
         to: DirectoryIndex,
         view: &DepartureView<'_>,
     ) -> Result<(), ReadError> {
+        self.overrule_order(slot);
         if to == view.directory {
             self.forget(slot);
         } else if view.can_move_to(to) {
@@ -258,6 +263,7 @@ impl Departures {
 
     /// Tells the lender when this shard starts or ends its moves.
     pub(super) fn report_activity(&mut self, cx: &mut Context<'_>) {
+        self.report_order(cx);
         let is_active = !self.is_empty();
         if std::mem::replace(&mut self.is_reported, is_active) != is_active {
             cx.send_to_lender(if is_active {
@@ -315,6 +321,7 @@ impl Departures {
         current.copies.mend(difference);
         match difference {
             Difference::Bytes(segment, at, len) => {
+                self.begin_piece(current.slot, len.into(), cx.now.instant);
                 self.rate.charge(cx.now.instant, len.into());
                 self.pause = Some(self.rate.ready_at()).filter(|end| *end > cx.now.instant);
                 let id = Operation::Departing(difference).begin(view.pending, cx);
@@ -342,12 +349,18 @@ impl Departures {
             self.current = Some(Departure { is_waiting: false, ..current });
             return;
         }
+        // In a cluster, other replicas repair known damage, which a copy would only carry along.
+        let awaits_repair = |log: &Log, file: SegmentId| {
+            cx.placement.is_clustered()
+                && log.has_bytes(file, 0)
+                && !log.damage_in(file.base).is_empty()
+        };
         match (lacked, read) {
             (Difference::Bytes(file, at, len), Outcome::Read(bytes))
                 if bytes.len() == len as usize
-                    && view
-                        .log(current.slot)
-                        .is_none_or(|log| current.check.passes(log, file, at, &bytes)) =>
+                    && view.log(current.slot).is_none_or(|log| {
+                        !awaits_repair(log, file) && current.check.passes(log, file, at, &bytes)
+                    }) =>
             {
                 current.ask(MoveStep::Write(file, at, bytes), cx);
             }
@@ -382,6 +395,7 @@ impl Departures {
         cx: &mut Context<'_>,
     ) {
         let Some(current) = self.current.take() else { return };
+        self.end_piece(current.slot, cx.now.instant);
         match result {
             Ok(()) => self.current = Some(Departure { is_waiting: false, ..current }),
             Err(why) => self.fail_move(current, why, view, cx),
@@ -397,6 +411,7 @@ impl Departures {
     ) {
         if self.wanted.get(&current.slot) == Some(&current.to) {
             self.forget(current.slot);
+            self.note_failure(current.slot, &why);
             cx.notice(Notice::NotMoved(current.partition, current.to, why));
         }
         self.abort_move(current, view, cx);

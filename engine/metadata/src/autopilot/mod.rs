@@ -5,10 +5,12 @@
 //! - [`report`]: what each broker measures
 //! - [`gauge`]: the load of one replica
 //! - [`history`]: the lines that say what it does, and why
+//! - [`disks`]: evens out the directories of one broker
 //! - [`round`]: the input and the output of the planner
 //! - [`space`], [`figures`]: the reports as disk space, and as the input of `balance`
 //! - [`planner`]: decides which replicas and leaderships move between brokers
 
+pub mod disks;
 pub mod figures;
 pub mod gauge;
 pub mod history;

@@ -10,6 +10,7 @@ mod describe;
 mod details;
 mod grow;
 mod list;
+mod move_replica;
 mod open;
 mod reclaim;
 mod replicas;
@@ -55,6 +56,8 @@ pub(super) enum TopicCommand {
     Alter(alter::AlterArguments),
     /// Give a topic more partitions.
     Grow(grow::GrowArguments),
+    /// Move a replica to another data directory of its broker.
+    Move(move_replica::MoveArguments),
     /// Delete the oldest records of a topic.
     DeleteRecords(delete_records::DeleteRecordsArguments),
     /// Drop the damaged records of a partition that no other replica has.
@@ -84,6 +87,7 @@ pub(super) fn run(command: TopicCommand) -> Result<(), Failure> {
         TopicCommand::Retention { name, client } => retention::run(&name, &client),
         TopicCommand::Alter(arguments) => alter::run(&arguments),
         TopicCommand::Grow(arguments) => grow::run(&arguments),
+        TopicCommand::Move(arguments) => move_replica::run(&arguments),
         TopicCommand::DeleteRecords(arguments) => delete_records::run(&arguments),
         TopicCommand::Reclaim(arguments) => reclaim::run(&arguments),
         TopicCommand::SkipDamage(arguments) => skip_damage::run(&arguments),

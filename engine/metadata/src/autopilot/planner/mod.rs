@@ -20,7 +20,7 @@ mod replicas;
 mod round;
 mod survey;
 mod watch;
-mod words;
+pub(super) mod words;
 
 use std::collections::BTreeMap;
 

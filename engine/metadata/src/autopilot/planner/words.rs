@@ -6,7 +6,7 @@ use crate::metadata::record::BrokerId;
 /// A longer list of brokers ends with the number of the others.
 const NAMED: usize = 8;
 
-pub(super) fn bytes(bytes: u64) -> String {
+pub(in crate::autopilot) fn bytes(bytes: u64) -> String {
     let power = bytes.max(1).ilog2() / 10;
     let unit = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"][power as usize];
     match power {
