@@ -20,6 +20,7 @@ const RIGHTS: &[(&str, [&str; 4])] = &[
     ("acl", ["", "", "", "ALTER"]),
     ("cluster activity", ["DESCRIBE", "", "", "DESCRIBE"]),
     ("cluster add-voter", ["", "", "", "ALTER"]),
+    ("cluster autopilot", ["", "", "", "DESCRIBE, and to pause or resume ALTER_CONFIGS,"]),
     ("cluster remove-voter", ["", "", "", "ALTER"]),
     ("cluster drain", [CONFIG_GET, "", "", "DESCRIBE and ALTER_CONFIGS"]),
     ("cluster undrain", [CONFIG_GET, "", "", OPERATE]),

@@ -15,6 +15,7 @@ mod api;
 mod authentication;
 mod authorization;
 mod auto_creation;
+mod autopilot;
 mod broker;
 mod call;
 mod certificates;

@@ -94,6 +94,24 @@ test("drain and undrain, each with a preview", async () => {
   assert.equal((await statusOf(2)).drained, false);
 });
 
+test("the autopilot shows the brokers, and is paused and resumed", async () => {
+  const mode = async () => (await cli(["cluster", "autopilot"])).mode;
+  const first = await mode();
+  after(() => attempt(["cluster", "autopilot", first === "on" ? "resume" : "pause"]));
+  await cli(["cluster", "autopilot", "resume"]);
+  const page = await open("/nodes");
+  await see(page, "The autopilot is on");
+  const loads = table(page, "Loads of the brokers");
+  await see(loads.getByRole("row", { name: "Node 2" }), /[\d.]+ %/, /[\d.]+ ×/, / ago/);
+  assert.match((await act(page, "Pause")).command, /^corelog cluster autopilot pause/);
+  await see(page, "The autopilot only advises");
+  assert.equal(await mode(), "advise");
+  await screenshot(page, "nodes-autopilot");
+  await act(page, "Resume");
+  await see(page, "The autopilot is on");
+  assert.equal(await mode(), "on");
+});
+
 test.long("the preview of a drain names the partitions that a stop would lose", async () => {
   const name = await topic("--partitions=3", "--replication-factor=1");
   const id = (await cli(["cluster", "status"])).quorum.leader;

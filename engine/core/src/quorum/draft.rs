@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use crate::autopilot::room::Rooms;
 use crate::id::Offset;
 use crate::metadata::image::ReplayError;
 use crate::metadata::{Image, Record};
@@ -16,6 +17,7 @@ pub struct Draft<'a> {
     settings: &'a ControllerSettings,
     image: Image,
     fitness: Arc<Reports>,
+    rooms: Rooms,
     batches: Vec<Vec<Record>>,
     notices: Vec<ControllerNotice>,
     unclean_elections: u64,
@@ -44,6 +46,7 @@ impl<'a> Draft<'a> {
             settings,
             image,
             fitness: Arc::default(),
+            rooms: Rooms::default(),
             batches,
             notices,
             unclean_elections: 0,
@@ -58,6 +61,15 @@ impl<'a> Draft<'a> {
 
     pub(super) fn fitness(&self) -> &Reports {
         &self.fitness
+    }
+
+    /// Makes its new partitions go where there is room.
+    pub(super) fn set_rooms(&mut self, rooms: Rooms) {
+        self.rooms = rooms;
+    }
+
+    pub(super) fn rooms(&self) -> &Rooms {
+        &self.rooms
     }
 
     /// The controller's settings.

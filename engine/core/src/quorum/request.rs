@@ -3,6 +3,8 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use crate::autopilot::history::Line;
+use crate::autopilot::settings::Settings;
 use crate::finding::Findings;
 use crate::id::{BrokerEpoch, LeaderEpoch, Offset, ProducerId, Timestamp, TopicPartition};
 use crate::io::peer::{
@@ -219,6 +221,8 @@ pub struct QuorumDescription {
     pub observers: Vec<ReplicaProgress>,
     /// The findings of the active controller.
     pub findings: Findings,
+    /// The autopilot's settings, and its lines.
+    pub autopilot: (Settings, Vec<Line>),
 }
 
 /// The result of [`Request::Status`].

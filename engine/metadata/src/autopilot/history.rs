@@ -20,6 +20,19 @@ pub enum Stance {
     Declines,
 }
 
+impl Stance {
+    /// Its stable name, for programs.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Stance::Does => "does",
+            Stance::Did => "did",
+            Stance::Advises => "advises",
+            Stance::Declines => "declines",
+        }
+    }
+}
+
 /// An action, or a reason not to act.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {

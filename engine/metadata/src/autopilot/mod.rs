@@ -4,6 +4,7 @@
 //! - [`slow`]: finds and sidelines a slow broker
 //! - [`report`]: what each broker measures
 //! - [`gauge`]: the load of one replica
+//! - [`room`]: the brokers against their mean, and their room for new partitions
 //! - [`history`]: the lines that say what it does, and why
 //! - [`disks`]: evens out the directories of one broker
 //! - [`round`]: the input and the output of the planner
@@ -16,6 +17,7 @@ pub mod gauge;
 pub mod history;
 pub mod planner;
 pub mod report;
+pub mod room;
 pub mod round;
 pub mod settings;
 pub mod slow;

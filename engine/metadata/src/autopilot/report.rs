@@ -11,11 +11,15 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use crate::autopilot::settings::Settings;
 use crate::id::{BrokerEpoch, Instant, Offset, TopicPartition};
 use crate::metadata::record::{BrokerId, DirectoryId};
 
 /// A disk lists so many of its replicas by their load, and so many more by their bytes.
 pub const LISTED: usize = 128;
+
+/// A report is fresh for so many rounds, and for at least so many milliseconds.
+const FRESH: (u64, u64) = (3, 10_000);
 
 /// The size and the load of one replica, or their sums over several.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -132,16 +136,6 @@ impl Report {
     pub fn total(&self) -> Figures {
         self.disks.iter().fold(Figures::default(), |sum, disk| sum.plus(disk.total))
     }
-
-    /// The size and the free bytes of its file systems, each counted once.
-    #[must_use]
-    pub fn space(&self) -> (u64, u64) {
-        let apart = BTreeMap::from_iter(self.disks.iter().map(|disk| (disk.file_system, disk)));
-        apart.values().fold((0, 0), |(capacity, free): (u64, u64), disk| {
-            let own = disk.free.min(disk.capacity);
-            (capacity.saturating_add(disk.capacity), free.saturating_add(own))
-        })
-    }
 }
 
 /// A report at the active controller.
@@ -153,6 +147,14 @@ pub struct Received {
     pub epoch: BrokerEpoch,
     /// Its figures come from another process, and may be wrong in any way.
     pub report: Arc<Report>,
+}
+
+impl Received {
+    /// Whether it still describes its broker.
+    #[must_use]
+    pub fn is_fresh(&self, now: Instant, settings: Settings) -> bool {
+        now.ms_since(self.at) <= settings.interval_ms.saturating_mul(FRESH.0).max(FRESH.1)
+    }
 }
 
 /// The latest report of each broker.

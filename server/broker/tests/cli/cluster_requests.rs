@@ -38,7 +38,7 @@ pub(crate) fn ask_everything(asker: &mut Asker, names: &[Str]) {
         for partition_index in [0, 1, 9, -1] {
             let partitions = vec![PartitionRequest { partition_index }];
             let topics = vec![TopicRequest { topic_name: name.clone(), partitions }];
-            asker.ask_all(&DescribeQuorumRequest { topics });
+            asker.ask_all(&DescribeQuorumRequest { topics, ..Default::default() });
         }
     }
     asker.ask_all(&DescribeQuorumRequest::default());

@@ -2,6 +2,7 @@
 //! state outside the cluster, so an interrupted one continues when it is run again.
 
 pub(super) mod activity;
+mod autopilot;
 mod balance;
 pub(super) mod configs;
 mod decommission;
@@ -41,6 +42,8 @@ pub(super) enum ClusterCommand {
     Status(status::StatusArguments),
     /// Show each broker's last hour, the load of its cores, the busiest topics and lagging groups.
     Activity(activity::ActivityArguments),
+    /// Show what the autopilot does, did, advises and declines; or pause or resume it.
+    Autopilot(autopilot::AutopilotArguments),
     /// Read all replicas from their disks and compare them; exit code 10 if one is wrong.
     Verify(verify::VerifyArguments),
     /// Bring a lost cluster back from its object store, into this empty one.
@@ -51,7 +54,7 @@ pub(super) enum ClusterCommand {
     Undrain(drain::DrainArguments),
     /// Elect the preferred leaders, or with --unclean any leader for partitions that have none.
     Elect(elect::ElectArguments),
-    /// Spread replicas and leaders evenly over brokers and racks.
+    /// Spread load, bytes, replicas and leaders evenly over brokers and racks.
     Balance(balance::BalanceArguments),
     /// Move all replicas off a node, and remove it from the cluster.
     Decommission(decommission::DecommissionArguments),
@@ -90,6 +93,7 @@ pub(super) fn run(command: ClusterCommand) -> Result<ExitCode, Failure> {
         ClusterCommand::Drain(arguments) => return drain::drain(&arguments),
         ClusterCommand::Resize(arguments) => return resize::run(&arguments),
         ClusterCommand::Activity(arguments) => activity::run(&arguments),
+        ClusterCommand::Autopilot(arguments) => autopilot::run(&arguments),
         ClusterCommand::Undrain(arguments) => drain::undrain(&arguments),
         ClusterCommand::Restore(arguments) => restore::run(&arguments),
         ClusterCommand::Elect(arguments) => elect::run(&arguments),

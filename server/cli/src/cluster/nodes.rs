@@ -1,15 +1,17 @@
 //! Asks single brokers and controllers about themselves, with short timeouts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use corelog_client::ClientError;
+use corelog_core::autopilot::report::Report as Measured;
 use corelog_core::settings::controller::{CORELOG_VERSION, DRAINED_NODES};
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
+use corelog_wire::messages::autopilot::AutopilotState;
 use corelog_wire::messages::describe_cluster::DescribeClusterRequest;
 use corelog_wire::messages::describe_log_dirs::{
-    DescribableLogDirTopic, DescribeLogDirsRequest, DescribeLogDirsResult,
+    DescribableLogDirTopic, DescribeLogDirsRequest, DescribeLogDirsResponse, DescribeLogDirsResult,
 };
 use corelog_wire::messages::shared::NodeFinding;
 use serde::Serialize;
@@ -84,6 +86,7 @@ pub(crate) struct Report {
 #[derive(Debug, Default)]
 pub(crate) struct Disks {
     pub(crate) sizes: Sizes,
+    /// A file system that several of them share counts once.
     pub(super) free_bytes: Option<u64>,
     pub(super) failed: Vec<String>,
     /// Empty unless all logs are described.
@@ -93,6 +96,8 @@ pub(crate) struct Disks {
     pub(super) directories: Vec<Directory>,
     /// Of the partitions that the broker leads.
     pub(super) remote: Option<Remote>,
+    /// `None` from Apache's brokers and earlier releases.
+    pub(super) autopilot: Option<AutopilotState>,
 }
 
 /// One data directory, with the logs that were described.
@@ -197,10 +202,15 @@ impl Disks {
             topics,
             include_findings,
             include_remote: true,
+            include_autopilot: true,
             ..Default::default()
         };
         let response = broker.call(&request)?;
         check(response.error_code, None, || format!("the directories of {}", broker.address()))?;
+        Ok(Disks::new(response))
+    }
+
+    fn new(response: DescribeLogDirsResponse) -> Disks {
         let topics = response.results.iter().flat_map(|directory| &directory.topics);
         let remote = topics.flat_map(|one| &one.partitions).filter_map(|log| log.remote.as_ref());
         let led = remote.filter(|facts| facts.is_leader).map(|facts| Some(Remote::new(facts)));
@@ -209,15 +219,19 @@ impl Disks {
             is_cordoned: !response.results.is_empty(),
             directories: response.results.iter().map(Directory::new).collect(),
             findings: response.findings,
+            autopilot: response.autopilot,
             ..Disks::default()
         };
+        let mut file_systems = BTreeSet::new();
         for directory in response.results {
             if directory.error_code != ErrorCode::None {
                 disks.failed.push(directory.log_dir.into());
                 continue;
             }
             disks.is_cordoned &= directory.is_cordoned;
-            if let Ok(free) = u64::try_from(directory.usable_bytes) {
+            if let Ok(free) = u64::try_from(directory.usable_bytes)
+                && file_systems.insert(file_system(&directory))
+            {
                 disks.free_bytes = Some(disks.free_bytes.unwrap_or(0).saturating_add(free));
             }
             for topic in directory.topics {
@@ -228,7 +242,12 @@ impl Disks {
                 disks.sizes.entry(topic.name.into()).or_default().extend(sizes);
             }
         }
-        Ok(disks)
+        disks
+    }
+
+    /// The broker's latest report to the autopilot.
+    pub(super) fn measured(&self) -> Option<Measured> {
+        Measured::decode(self.autopilot.as_ref()?.report.as_deref()?)
     }
 
     pub(super) fn size(&self, topic: &str, partition: i32) -> Option<u64> {
@@ -237,6 +256,15 @@ impl Disks {
 
     pub(super) fn bytes(&self) -> u64 {
         self.sizes.values().flat_map(BTreeMap::values).copied().fold(0, u64::saturating_add)
+    }
+}
+
+/// Apache's brokers and earlier releases name no file system. Directories that have the same
+/// figures to the byte are then taken to share one, which errs on the side of less space.
+fn file_system(directory: &DescribeLogDirsResult) -> [i64; 3] {
+    match directory.file_system {
+        0 => [0, directory.total_bytes, directory.usable_bytes],
+        id => [id, 0, 0],
     }
 }
 
@@ -291,6 +319,27 @@ impl View {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_shared_file_system_counts_once() {
+        // The file system and the free bytes of each directory, and their sum.
+        for (directories, free) in [
+            ([(7, 100), (7, 99)], Some(100)),
+            ([(7, 100), (8, 100)], Some(200)),
+            ([(0, 100), (0, 100)], Some(100)),
+            ([(0, 100), (0, 50)], Some(150)),
+            ([(0, -1), (0, -1)], None),
+        ] {
+            let results = directories.map(|(file_system, usable_bytes)| DescribeLogDirsResult {
+                file_system,
+                usable_bytes,
+                ..Default::default()
+            });
+            let response =
+                DescribeLogDirsResponse { results: results.into(), ..Default::default() };
+            assert_eq!(Disks::new(response).free_bytes, free, "{directories:?}");
+        }
+    }
 
     #[test]
     fn only_a_refusal_of_the_id_shows_another_broker() {

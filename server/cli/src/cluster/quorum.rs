@@ -4,6 +4,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use corelog_core::finding::LEADERLESS;
+use corelog_wire::messages::autopilot::AutopilotState;
 use corelog_wire::messages::describe_quorum::{
     DescribeQuorumRequest, DescribeQuorumResponse, PartitionRequest, ReplicaState, TopicRequest,
 };
@@ -172,7 +173,16 @@ fn request() -> DescribeQuorumRequest {
         topic_name: Str::from_static("__cluster_metadata"),
         partitions: vec![PartitionRequest { partition_index: 0 }],
     }];
-    DescribeQuorumRequest { topics }
+    DescribeQuorumRequest { topics, ..Default::default() }
+}
+
+/// The active controller's view of the autopilot. Apache's controllers, earlier releases and
+/// single nodes have none.
+pub(super) fn autopilot(node: &mut Connection) -> Result<Option<AutopilotState>, Failure> {
+    let mut response =
+        node.call(&DescribeQuorumRequest { include_autopilot: true, ..request() })?;
+    let state = response.autopilot.take();
+    Quorum::new(response).map(|_| state)
 }
 
 /// Whether this controller has known no leader for longer than a failover takes.

@@ -12,7 +12,7 @@ pub(super) enum Access {
     ReadsRecords,
     /// Unless it has `--dry-run`.
     Changes,
-    /// Reads, unless it has one of these flags.
+    /// Reads, unless it has one of these flags or positional arguments.
     ChangesWith(&'static [&'static str]),
 }
 
@@ -33,6 +33,7 @@ pub(super) const ALLOWED: &[Row] = {
         ("acl list", Reads, &[ACLS]),
         ("acl remove", Changes, &[ACLS, "yes dry-run"]),
         ("cluster activity", Reads, &["since topic rows no-rates no-history"]),
+        ("cluster autopilot", Access::ChangesWith(&["action"]), &["rows"]),
         ("cluster balance", Changes, &["dry-run throttle cancel"]),
         ("cluster drain", Changes, &["dry-run"]),
         ("cluster elect", Changes, &["partition unclean yes dry-run"]),

@@ -85,7 +85,8 @@ fn for_console(argument: Arg) -> Arg {
     }
 }
 
-/// The long names of the flags that were given, in whichever spelling.
+/// The long names of the flags that were given, in whichever spelling, and the names of the
+/// positional arguments.
 fn checked_flags<'a>(
     row: &Row,
     command: &'a Command,
@@ -98,13 +99,11 @@ fn checked_flags<'a>(
         if !is_present || matches.value_source(id) == Some(ValueSource::DefaultValue) {
             continue;
         }
-        if !argument.is_positional() {
-            let long = argument.get_long().unwrap_or(id);
-            if !flags(row).any(|allowed| allowed == long) {
-                return Err(format!("the console does not take --{long}; use a terminal"));
-            }
-            given.push(long);
+        let long = argument.get_long().unwrap_or(id);
+        if !argument.is_positional() && !flags(row).any(|allowed| allowed == long) {
+            return Err(format!("the console does not take --{long}; use a terminal"));
         }
+        given.push(long);
         let mut paths = matches.try_get_many::<PathBuf>(id).ok().flatten().into_iter().flatten();
         if paths.any(|path| path.as_os_str() != Path::new("-").as_os_str()) {
             return Err("the console reads no file; give `-`, and the text as input".to_owned());
@@ -189,6 +188,9 @@ mod tests {
         let parser = Parser::new(&Cli::command());
         for (line, expected) in [
             ("topic list", Effect::Reads),
+            ("cluster autopilot --rows 1", Effect::Reads),
+            ("cluster autopilot --rows 1 pause", Effect::Changes),
+            ("cluster autopilot -- resume", Effect::Changes),
             ("topic delete -- --dry-run", Effect::Changes),
             ("consume -n 1 t", Effect::ReadsRecords),
             ("group reset g --topic t --to earliest --dry-run", Effect::Reads),

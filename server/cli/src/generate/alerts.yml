@@ -54,6 +54,16 @@ groups:
           summary: '{{ $labels.instance }} has elected a replica without comparing logs'
           description: 'Start the other replicas, and run `corelog cluster status`.'
 
+      - alert: CorelogAutopilotPaused
+        expr: >-
+          corelog_autopilot_mode{mode="on"} == 0
+          and on (job, instance) kafka_controller_kafkacontroller_fencedbrokercount > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A broker is fenced, and the autopilot will not rebuild its replicas'
+          description: 'Start or decommission it, or run `corelog cluster autopilot resume`.'
+
       - alert: CorelogPartitionsLeaderless
         expr: corelog_partitions_leaderless > 0
         for: 1m

@@ -7,13 +7,14 @@ use std::path::Path;
 use std::sync::Arc;
 
 use corelog_core::acl::Operation;
+use corelog_core::autopilot::settings::Settings;
 use corelog_core::id::{DirectoryIndex, TopicPartition};
 use corelog_core::io::remote::RemoteFacts;
 use corelog_core::io::request::{Described, FutureLog};
 use corelog_core::log::ReadError;
 use corelog_core::metadata::record::{BrokerId, LeaderRecovery};
 use corelog_core::metadata::{Image, Topic};
-use corelog_drive::{Answer, Close};
+use corelog_drive::{Answer, Close, file_system_id};
 use corelog_metrics::activity::signed;
 use corelog_metrics::monitor::ShardFindings;
 use corelog_wire::error_code::ErrorCode;
@@ -30,7 +31,9 @@ use crate::broker::Directory;
 use crate::call::Call;
 use crate::cost::{Cost, ExtraMemory};
 use crate::share::queues;
-use crate::{activity, findings, mirror_query, restore, tiering_commands, topics, verification};
+use crate::{
+    activity, autopilot, findings, mirror_query, restore, tiering_commands, topics, verification,
+};
 
 /// Memory for a partition: in the response, twice if it moves, and to the engine and back.
 const PARTITION: u64 = 1280;
@@ -121,16 +124,8 @@ async fn describe(request: DescribeLogDirsRequest, call: Call) -> Result<Answer,
             verification::verify(&call, range, request.verify_remote).await.unwrap_or_else(failed),
         );
     }
-    let mut found = ShardFindings::default();
-    if request.include_findings {
-        let monitor = broker.monitor.clone();
-        found = monitor.shard_findings().await;
-        let mut of_shards = found.findings;
-        of_shards.merge(monitor.survey_mirrors().await.findings);
-        of_shards.add_all(restore::finding(&broker).into_iter());
-        broker.creations.add_findings(broker.shard.instant(), &broker.image(), &mut of_shards);
-        found.findings = broker.shard.offload(move || monitor.with_file_findings(of_shards)).await;
-    }
+    let found = ask_shards(&call, request.include_findings, request.include_autopilot).await;
+    let settings = request.include_autopilot.then(|| Settings::of(&broker.image()));
     let report = match request.activity {
         Some(query) => Some(activity::prepare(&mut call, query).await),
         None => None,
@@ -145,6 +140,9 @@ async fn describe(request: DescribeLogDirsRequest, call: Call) -> Result<Answer,
         let result = |Directory { path, online, is_cordoned }| match online {
             Some(index) => DescribeLogDirsResult {
                 is_cordoned,
+                file_system: settings
+                    .and_then(|_| file_system_id(&path))
+                    .map_or(0, u64::cast_signed),
                 reserved_bytes: found.reserved_bytes.get(&index).copied().map_or(0, signed),
                 ..described(&path, topics.remove(&index).unwrap_or_default())
             },
@@ -157,10 +155,28 @@ async fn describe(request: DescribeLogDirsRequest, call: Call) -> Result<Answer,
             findings,
             verified,
             activity: report.map(|report| report()),
+            autopilot: settings
+                .map(|it| autopilot::of_broker(it, &found.autopilot, host.is_none())),
             ..DescribeLogDirsResponse::default()
         }
     })
     .await
+}
+
+async fn ask_shards(call: &Call, wants_findings: bool, wants_autopilot: bool) -> ShardFindings {
+    let (broker, monitor) = (&call.broker, call.broker.monitor.clone());
+    if !wants_findings && !wants_autopilot {
+        return ShardFindings::default();
+    }
+    let mut found = monitor.shard_findings().await;
+    let mut of_shards = std::mem::take(&mut found.findings);
+    if wants_findings {
+        of_shards.merge(monitor.survey_mirrors().await.findings);
+        of_shards.add_all(restore::finding(broker).into_iter());
+        broker.creations.add_findings(broker.shard.instant(), &broker.image(), &mut of_shards);
+        found.findings = broker.shard.offload(move || monitor.with_file_findings(of_shards)).await;
+    }
+    found
 }
 
 impl Chosen {

@@ -19,8 +19,8 @@ use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
 
 use crate::controller::call::{ControllerCall, ControllerHandler};
-use crate::findings;
 use crate::translate::ApiError;
+use crate::{autopilot, findings};
 
 /// Kafka's `EndpointType`.
 const BROKERS: i8 = 1;
@@ -39,7 +39,12 @@ impl ControllerHandler for DescribeQuorumRequest {
             return Ok(DescribeQuorumResponse { topics, ..Default::default() });
         }
         match call.ask(Request::DescribeQuorum).await {
-            Ok(Response::DescribeQuorum(quorum)) => Ok(described(&quorum)),
+            Ok(Response::DescribeQuorum(quorum)) => {
+                let (settings, lines) = &quorum.autopilot;
+                let autopilot =
+                    self.include_autopilot.then(|| autopilot::state(*settings, lines.iter()));
+                Ok(DescribeQuorumResponse { autopilot, ..described(&quorum) })
+            }
             Ok(other) => unreachable!("DescribeQuorum has the response {other:?}"),
             Err(error) if error.code == ErrorCode::NotController => {
                 let status = call.status().await?;

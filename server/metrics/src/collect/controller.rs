@@ -3,7 +3,9 @@
 
 use std::time::Duration;
 
+use corelog_core::autopilot::settings::{Mode, Settings};
 use corelog_core::metadata::Image;
+use corelog_core::metadata::image::Reason;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::request::ControllerStatus;
 use tokio::time::timeout;
@@ -36,6 +38,9 @@ pub(crate) struct ClusterCounts {
     pub(crate) offline: u64,
     /// Partitions that their first replica does not lead. As in Kafka, offline ones count too.
     pub(crate) imbalanced: u64,
+    pub(crate) autopilot: Mode,
+    /// The reassignments in progress, in the order of [`Reason::ALL`].
+    pub(crate) moving: [u64; Reason::ALL.len()],
 }
 
 impl ClusterCounts {
@@ -47,10 +52,16 @@ impl ClusterCounts {
             fenced_brokers,
             topics: image.topic_count() as u64,
             partitions: image.partition_count(),
+            autopilot: Settings::of(image).mode,
             ..ClusterCounts::default()
         };
         for topic in image.topics() {
-            for state in topic.partitions_from(0).filter_map(|one| topic.partition(one.index)) {
+            for partition in topic.partitions_from(0) {
+                let Some(state) = topic.partition(partition.index) else { continue };
+                if !state.adding.is_empty() || !state.removing.is_empty() {
+                    let last = image.last_move(partition);
+                    counts.moving[last.map_or(Reason::Operator, |it| it.reason) as usize] += 1;
+                }
                 counts.offline += u64::from(state.leader == BrokerId::NONE);
                 counts.imbalanced += u64::from(state.replicas.first() != Some(&state.leader));
             }

@@ -7,6 +7,7 @@ use std::sync::{Arc, PoisonError};
 use corelog_core::finding::{DISK_FULL, Finding, Findings};
 use corelog_core::id::DirectoryIndex;
 use corelog_core::io::disk::{Evidence, Intake, Shortage};
+use corelog_core::io::report::AutopilotFacts;
 use corelog_core::io::request::{Reply, Request};
 use tokio::sync::oneshot;
 
@@ -21,6 +22,7 @@ pub struct ShardFindings {
     pub findings: Findings,
     /// For each directory, the free bytes below which producers are refused.
     pub reserved_bytes: BTreeMap<DirectoryIndex, u64>,
+    pub autopilot: AutopilotFacts,
 }
 
 impl Monitor {
@@ -52,6 +54,9 @@ impl Monitor {
                     full.insert(facts.disk.directory, shortage);
                 }
                 all.findings.merge(facts.findings);
+                if let Some(autopilot) = facts.autopilot {
+                    all.autopilot = autopilot;
+                }
             }
         }
         for (DirectoryIndex(index), shortage) in full {

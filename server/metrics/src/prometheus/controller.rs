@@ -1,6 +1,9 @@
 //! The metrics of a node that runs a controller of a cluster. Names that a single node has too are
 //! in the other tables.
 
+use corelog_core::autopilot::settings::Mode;
+use corelog_core::metadata::image::Reason;
+
 use super::family::{Family, Samples, counter, gauge};
 use crate::collect::NodeScrape;
 
@@ -31,6 +34,12 @@ pub(super) const FAMILIES: &[Family] = &[
     counter("corelog_unconfirmed_elections_total", &[])
         .help("Restarted replicas that this controller has elected without a full log comparison.")
         .of_node(|n, out| out.status(n, |c| c.counters.unconfirmed_elections)),
+    gauge("corelog_autopilot_mode", &["mode"])
+        .help("1 for the cluster's mode, and 0 for the others: on, advise or off.")
+        .of_node(mode),
+    gauge("corelog_moves_in_progress", &["reason"])
+        .help("Reassignments in progress: operator, repair, disk, rack, load or bytes.")
+        .of_node(moving),
     gauge("kafka_server_raftmetrics_current_leader", &[])
         .help("The node.id of the quorum's leader; -1 if this node knows none.")
         .of_node(|n, out| out.status(n, |c| c.leader.voter.as_ref().map_or(-1, |v| v.id.node.0))),
@@ -64,5 +73,21 @@ fn fencings(node: &NodeScrape, out: &mut Samples<'_>) {
     if let Some(controller) = &node.controller {
         out.add(&[&"session_expired"], controller.status.counters.expired_sessions);
         out.add(&[&"connection_refused"], controller.status.counters.dead_brokers);
+    }
+}
+
+fn mode(node: &NodeScrape, out: &mut Samples<'_>) {
+    if let Some(counts) = node.controller.as_ref().and_then(|it| it.counts.as_ref()) {
+        for mode in [Mode::On, Mode::Advise, Mode::Off] {
+            out.add(&[&mode.name()], u8::from(mode == counts.autopilot));
+        }
+    }
+}
+
+fn moving(node: &NodeScrape, out: &mut Samples<'_>) {
+    if let Some(counts) = node.controller.as_ref().and_then(|it| it.counts.as_ref()) {
+        for (reason, count) in Reason::ALL.into_iter().zip(counts.moving) {
+            out.add(&[&reason.name()], count);
+        }
     }
 }

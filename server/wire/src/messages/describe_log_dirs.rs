@@ -4,6 +4,7 @@ use bytes::Bytes;
 
 use crate::error_code::ErrorCode;
 use crate::messages::activity::{ActivityQuery, BrokerActivity};
+use crate::messages::autopilot::AutopilotState;
 use crate::messages::queues::{QueueQuery, QueueReport};
 use crate::messages::shared::NodeFinding;
 use crate::text::Str;
@@ -26,6 +27,7 @@ messages! {
         10_009 => verify_remote: bool [2..],
         // A command for tiered storage, which the broker passes to its controller.
         10_020 => tiering: Option<Bytes> [2..],
+        10_120 => include_autopilot: bool [2..],
     }
 
     /// Corelog's own: offsets of a replica that the broker is to read from the device.
@@ -70,6 +72,7 @@ messages! {
         10_007 => restore: Option<Bytes> [2..],
         // Why the command was refused; empty if it is done.
         10_020 => tiering: Option<Str> [2..],
+        10_120 => autopilot: Option<AutopilotState> [2..],
     }
 
     /// A directory, and the logs in it.
@@ -82,6 +85,8 @@ messages! {
         is_cordoned: bool [5..],
         // Corelog's own, with the findings: producers are refused while fewer bytes are usable.
         10_002 => reserved_bytes: i64 [2..],
+        // With the autopilot: equal for directories that share their space; 0 if it is unknown.
+        10_102 => file_system: i64 [2..],
     }
 
     /// The logs of one topic.

@@ -1,6 +1,7 @@
 //! DescribeQuorum: who keeps the metadata, and how far each is (KIP-595, KIP-836, KIP-853).
 
 use crate::error_code::ErrorCode;
+use crate::messages::autopilot::AutopilotState;
 use crate::messages::shared::NodeFinding;
 use crate::text::Str;
 use crate::uuid::Uuid;
@@ -9,6 +10,8 @@ messages! {
     /// Of this partition.
     struct DescribeQuorumRequest {
         topics: Vec<TopicRequest>,
+        // Corelog's own.
+        10_100 => include_autopilot: bool [2..],
     }
 
     /// Partitions of a topic.
@@ -30,6 +33,7 @@ messages! {
         nodes: Vec<Node> [2..],
         // Corelog's own.
         10_000 => findings: Vec<NodeFinding> [2..],
+        10_100 => autopilot: Option<AutopilotState> [2..],
     }
 
     /// One topic's partitions.

@@ -18,6 +18,7 @@ pub mod alter_share_group_offsets;
 pub mod alter_user_scram_credentials;
 pub mod api_versions;
 pub mod assign_replicas_to_dirs;
+pub mod autopilot;
 pub mod broker_heartbeat;
 pub mod broker_registration;
 pub mod consumer_group_describe;

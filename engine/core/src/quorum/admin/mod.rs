@@ -94,7 +94,7 @@ fn records(
     voters: &VoterFeatures<'_>,
 ) -> Result<(Vec<Record>, Outcome), Refusal> {
     let image = draft.image();
-    let placer = || ClusterPlacer::new(image).limited_by(draft.fitness());
+    let placer = || ClusterPlacer::new(image).limited_by(draft.fitness()).guided_by(draft.rooms());
     Ok(match command {
         Command::CreateTopics(command) => {
             let (records, results) = create::decide(&mut placer(), image, command)?;

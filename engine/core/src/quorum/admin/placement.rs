@@ -1,15 +1,17 @@
 //! Places new partitions on a cluster's brokers.
 //!
 //! Each replica goes to the best remaining broker: one in the rack with the fewest replicas of the
-//! partition, then an undrained one, then one with memory for it, then an active one, then the one
-//! with the fewest of the topic and of the command. A rack's outage ends, and a placement stays. A
-//! hash of the topic id breaks ties, so separate commands spread evenly on average, and a new
-//! broker does not attract every new topic.
+//! partition, then an undrained one, then one with memory for it, then an active one, then one
+//! whose disks are not filling, then the one with the fewest of the topic and of the command. A
+//! rack's outage ends, and a placement stays. A hash of the topic id breaks ties, so separate
+//! commands spread evenly on average. It favours emptier and less loaded brokers within bounds, so
+//! a new broker does not attract every new topic.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use siphasher::sip::SipHasher13;
 
+use crate::autopilot::room::{Room, Rooms};
 use crate::id::{PartitionIndex, TopicId};
 use crate::metadata::image::ReplicaLoad;
 use crate::metadata::placer::{BrokerState, Placer, Replicas, first_state};
@@ -47,6 +49,9 @@ struct Candidate {
     reserved: u64,
     /// Further replicas of the current topic that it has memory for.
     room: u64,
+    reported: Room,
+    /// Whether its disks are filling, and the current topic can do without it.
+    is_spared: bool,
     topic: Load,
     command: Load,
     /// For each candidate, the partitions of this command that it leads and this one would inherit.
@@ -86,6 +91,8 @@ impl<'a> ClusterPlacer<'a> {
                 memory: u64::MAX,
                 reserved: image.replica_load(broker.id).bytes(),
                 room: 0,
+                reported: Rooms::default().of(broker.id),
+                is_spared: false,
                 topic: Load::default(),
                 command: Load::default(),
                 successions: vec![0; brokers.len()],
@@ -101,6 +108,25 @@ impl<'a> ClusterPlacer<'a> {
         self
     }
 
+    /// Prefers the brokers that have room.
+    pub(super) fn guided_by(mut self, rooms: &Rooms) -> ClusterPlacer<'a> {
+        self.candidates.iter_mut().for_each(|one| one.reported = rooms.of(one.id));
+        self
+    }
+
+    /// Finds the filling brokers that need no replica of a partition. The others lead their share,
+    /// since a leader takes no more space than a follower.
+    fn spare_filling(&mut self, factor: usize) {
+        let mut roomy = vec![0; self.rack_leaders.len()];
+        let has_room = |one: &&Candidate| one.is_active && !one.reported.is_filling;
+        self.candidates.iter().filter(has_room).for_each(|one| roomy[one.rack] += 1);
+        let (racks, brokers) = (roomy.iter().filter(|it| **it > 0).count(), roomy.iter().sum());
+        for one in &mut self.candidates {
+            let has_substitute = racks >= factor || (roomy[one.rack] > 0 && factor <= brokers);
+            one.is_spared = one.reported.is_filling && has_substitute;
+        }
+    }
+
     /// Draws the topic's tie breakers, and counts the partitions that it already has.
     fn begin_topic(&mut self, id: TopicId, factor: u16) {
         let bytes = ReplicaLoad::of_one(factor.into()).bytes();
@@ -109,8 +135,10 @@ impl<'a> ClusterPlacer<'a> {
         for candidate in &mut self.candidates {
             candidate.room = candidate.memory.saturating_sub(candidate.reserved) / bytes;
             candidate.topic = Load::default();
-            candidate.tie_breaker = hasher.hash(&candidate.id.0.to_be_bytes());
+            let drawn = hasher.hash(&candidate.id.0.to_be_bytes()) >> u16::BITS;
+            candidate.tie_breaker = drawn * u64::from(candidate.reported.pressure);
         }
+        self.spare_filling(factor.into());
         let Some(topic) = self.image.topic_by_id(id) else { return };
         for index in (0..topic.partitions).map(PartitionIndex) {
             for (position, broker) in target_replicas(topic, index).enumerate() {
@@ -153,7 +181,7 @@ impl<'a> ClusterPlacer<'a> {
         let active = self.candidates.iter().enumerate().filter(|(_, one)| one.is_active);
         let best = active.min_by_key(|(_, one)| {
             let load = (one.topic.leaders, one.command.leaders, self.rack_leaders[one.rack]);
-            (one.is_drained, one.room == 0, load, one.tie_breaker)
+            (one.is_drained, one.room == 0, one.is_spared, load, one.tie_breaker)
         });
         best.expect("a candidate is active").0
     }
@@ -170,7 +198,7 @@ impl<'a> ClusterPlacer<'a> {
         let best = remaining.min_by_key(|(_, one)| {
             let successions = succeeds.map_or(0, |leader| one.successions[leader]);
             let load = (successions, one.topic.followers + one.command.followers);
-            let state = (one.is_drained, one.room == 0, !one.is_active);
+            let state = (one.is_drained, one.room == 0, !one.is_active, one.reported.is_filling);
             (rack_replicas[one.rack], state, load, one.tie_breaker)
         });
         best.expect("the replication factor is at most the number of candidates").0

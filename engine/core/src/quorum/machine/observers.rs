@@ -164,6 +164,7 @@ impl Observers {
             voters: voters.collect(),
             observers,
             findings: Default::default(),
+            autopilot: Default::default(),
         }
     }
 }

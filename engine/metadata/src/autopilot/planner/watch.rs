@@ -12,9 +12,6 @@ use crate::id::{BrokerEpoch, Instant};
 use crate::metadata::image::RegisteredBroker;
 use crate::metadata::record::{BrokerId, DirectoryId};
 
-/// A report is fresh for so many rounds, and for at least so many milliseconds.
-const FRESH: (u64, u64) = (3, 10_000);
-
 /// The reports whose median a new one is compared with.
 const RECENT: usize = 9;
 
@@ -133,9 +130,8 @@ impl Seen {
 
     /// Returns the report, unless it is missing or impossible.
     fn judge<'a>(&mut self, round: Round<'_>, it: Option<&'a Received>) -> Option<&'a Report> {
-        let fresh_ms = round.settings.interval_ms.saturating_mul(FRESH.0).max(FRESH.1);
         let now = round.situation.now.instant;
-        let it = it.filter(|it| Some(it.epoch) == self.epoch && now.ms_since(it.at) <= fresh_ms);
+        let it = it.filter(|it| Some(it.epoch) == self.epoch && it.is_fresh(now, round.settings));
         let shown = |it: &Received| u64::try_from(it.report.metadata_offset.0.saturating_add(1));
         let good = it.filter(|it| {
             shown(it).is_ok_and(|version| version <= round.image.version())

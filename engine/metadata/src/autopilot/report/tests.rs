@@ -55,13 +55,6 @@ fn a_log_that_two_shards_have_seen_counts_once() {
 }
 
 #[test]
-fn a_shared_file_system_counts_once() {
-    let other = Disk { file_system: 2, free: u64::MAX, ..empty() };
-    let report = Report { disks: vec![empty(), other, empty()], ..Report::default() };
-    assert_eq!(report.space(), (1_800, 1_200));
-}
-
-#[test]
 fn only_whole_and_bounded_reports_are_decoded() {
     let mut report = Report { metadata_offset: Offset(77), disks: vec![disk(0..3), empty()] };
     let bytes = report.encode();

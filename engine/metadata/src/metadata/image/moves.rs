@@ -31,7 +31,8 @@ pub enum Reason {
 }
 
 impl Reason {
-    const ALL: [Reason; 6] =
+    /// In the order of their numbers.
+    pub const ALL: [Reason; 6] =
         [Reason::Operator, Reason::Repair, Reason::Disk, Reason::Rack, Reason::Load, Reason::Bytes];
 
     /// Its stable name, in the metadata and for programs.

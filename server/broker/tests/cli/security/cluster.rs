@@ -149,8 +149,10 @@ impl Nodes {
     ) -> DescribeQuorumResponse {
         let partitions = vec![PartitionRequest { partition_index: 0 }];
         let topics = vec![TopicRequest { topic_name: "__cluster_metadata".into(), partitions }];
-        let (request, client) =
-            (DescribeQuorumRequest { topics }, self.site.client(protocol, ADMIN));
+        let (request, client) = (
+            DescribeQuorumRequest { topics, ..Default::default() },
+            self.site.client(protocol, ADMIN),
+        );
         let leads = |it: &DescribeQuorumResponse| {
             it.topics.first().is_some_and(|topic| topic.partitions[0].error_code == ErrorCode::None)
         };

@@ -233,19 +233,31 @@ impl fmt::Display for Outcome {
             let rows = [head].into_iter().chain(self.moves.iter().map(row));
             write!(f, "{}\n\n", Table(rows.collect()))?;
         }
+        let change = |before: String, after: String| match before == after {
+            true => after,
+            false => format!("{before} -> {after}"),
+        };
+        let ratio = |share: fn(&BrokerChange) -> u64, own: u64| {
+            let sum: f64 = self.brokers.iter().map(|one| share(one) as f64).sum();
+            let ratio = own as f64 * self.brokers.len() as f64 / sum;
+            if sum > 0.0 { format!("{ratio:.2}") } else { "-".to_owned() }
+        };
         let row = |BrokerChange { id, before, after }: &BrokerChange| {
-            let cell = |text: fn(&Share) -> String| match (text(before), text(after)) {
-                (before, after) if before == after => after,
-                (before, after) => format!("{before} -> {after}"),
-            };
+            let cell = |text: fn(&Share) -> String| change(text(before), text(after));
             vec![
                 id.to_string(),
                 cell(|share| share.replicas.to_string()),
                 cell(|share| share.preferred_leaders.to_string()),
                 cell(|share| size(share.bytes)),
+                change(
+                    ratio(|it| it.before.load, before.load),
+                    ratio(|it| it.after.load, after.load),
+                ),
             ]
         };
-        let head = ["broker", "replicas", "preferred leaders", "size"].map(str::to_owned).to_vec();
+        let head = ["broker", "replicas", "preferred leaders", "size", "load/mean"]
+            .map(str::to_owned)
+            .to_vec();
         let rows = [head].into_iter().chain(self.brokers.iter().map(row));
         write!(f, "{}\n\n{}", Table(rows.collect()), self.summary())
     }
@@ -282,13 +294,13 @@ mod tests {
     fn a_dry_run_prints_its_moves_and_their_effect() {
         let topic = "t".to_owned();
         let moves = vec![Move { topic, partition: 0, from: vec![1], to: vec![2], bytes: 2048 }];
-        let share = Share { replicas: 1, preferred_leaders: 1, bytes: 2048 };
+        let share = Share { replicas: 1, preferred_leaders: 1, bytes: 2048, load: 5 };
         let outcome = Outcome::new(moves, 0, &[(1, share)].into(), &[(2, share)].into());
         let expected = "partition  from  to  to copy\n\
                         t-0        1     2   2.0 KiB\n\n\
-                        broker  replicas  preferred leaders  size\n\
-                        1       1 -> 0    1 -> 0             2.0 KiB -> 0 B\n\
-                        2       0 -> 1    0 -> 1             0 B -> 2.0 KiB\n\n\
+                        broker  replicas  preferred leaders  size            load/mean\n\
+                        1       1 -> 0    1 -> 0             2.0 KiB -> 0 B  2.00 -> 0.00\n\
+                        2       0 -> 1    0 -> 1             0 B -> 2.0 KiB  0.00 -> 2.00\n\n\
                         would reassign 1 partition and copy 1 replica (2.0 KiB)";
         assert_eq!(Outcome { dry_run: true, ..outcome }.to_string(), expected);
     }

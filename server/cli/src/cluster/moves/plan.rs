@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_client::shell;
+use corelog_core::autopilot::figures;
 use corelog_core::balance;
+use corelog_core::id::{PartitionIndex, TopicId, TopicPartition};
 use corelog_core::metadata::record::BrokerId;
 use serde::Serialize;
 
@@ -28,6 +30,8 @@ pub(in crate::cluster) struct Share {
     pub(in crate::cluster) replicas: u64,
     pub(in crate::cluster) preferred_leaders: u64,
     pub(in crate::cluster) bytes: u64,
+    /// In work per second; 0 unless the brokers have reported their loads.
+    pub(in crate::cluster) load: u64,
 }
 
 /// The moves that follow the reassignments in progress.
@@ -39,6 +43,8 @@ pub(in crate::cluster) struct Plan {
     pub(in crate::cluster) after: BTreeMap<i32, Share>,
     /// The partitions that would have to move, but have no leader to copy from.
     pub(super) leaderless: Vec<String>,
+    /// Whether it goes by the brokers' reports.
+    is_measured: bool,
 }
 
 /// The treatment of the reassignments in progress.
@@ -93,12 +99,37 @@ fn input(survey: &Survey, goal: Goal<'_>) -> (Vec<balance::Broker>, Vec<balance:
     (brokers.collect(), partitions)
 }
 
+/// Adds the loads and the sizes of the disks, unless an available broker has not reported them.
+fn measure(
+    survey: &Survey,
+    brokers: &mut [balance::Broker],
+    partitions: &mut [balance::Partition],
+) -> bool {
+    let reports = survey.reports().filter_map(|(id, _, it)| Some((id, it.disks.measured()?)));
+    let reports = Vec::from_iter(reports);
+    let reports = reports.iter().map(|(id, report)| (BrokerId(*id), report)).collect();
+    let ids = Vec::from_iter(survey.partitions().map(|(topic, partition)| TopicPartition {
+        topic: TopicId(topic.id.0),
+        index: PartitionIndex(partition.index.cast_unsigned()),
+    }));
+    let is_measured = figures::apply(&reports, &ids, brokers, partitions);
+    // An operator may even out disks that are all fuller than the autopilot would make them.
+    let is_all_full = brokers.iter().all(|it| !it.is_available || it.resources.room == Some(0));
+    for balance::Broker { resources, .. } in brokers {
+        // A broker's totals may be older than the last moves. A partition's own figures still hold.
+        (resources.other_bytes, resources.other_load) = (0, 0);
+        resources.room.take_if(|_| is_all_full);
+    }
+    is_measured
+}
+
 impl Plan {
     /// # Errors
     /// Too few brokers are available, or a partition that must move stays on a cordoned one.
     pub(in crate::cluster) fn new(survey: &Survey, goal: Goal<'_>) -> Result<Plan, Failure> {
         let all: Vec<(&Topic, &Partition)> = survey.partitions().collect();
-        let (brokers, partitions) = input(survey, goal);
+        let (mut brokers, mut partitions) = input(survey, goal);
+        let is_measured = measure(survey, &mut brokers, &mut partitions);
         let wanted = match goal {
             Goal::Balance => balance::Goal::Balance,
             Goal::Evacuate(id) => balance::Goal::Evacuate(BrokerId(id)),
@@ -112,21 +143,21 @@ impl Plan {
             .map_err(|few| too_few(survey, goal, all[few.partition].0, few.factor))?;
         let before: BTreeMap<_, _> =
             survey.brokers.keys().map(|id| (*id, Share::default())).collect();
-        let mut plan =
-            Plan { moves: Vec::new(), after: before.clone(), before, leaderless: Vec::new() };
+        let (moves, leaderless) = (Vec::new(), Vec::new());
+        let mut plan = Plan { moves, after: before.clone(), before, leaderless, is_measured };
         let mut planned = planned.into_iter().peekable();
         for (number, (topic, partition)) in all.into_iter().enumerate() {
-            let ([current, target], bytes) =
-                (replicas(survey, topic, partition), partitions[number].bytes);
-            count(&mut plan.before, current, bytes);
+            let ([current, target], figures) =
+                (replicas(survey, topic, partition), &partitions[number]);
+            count(&mut plan.before, current, figures);
             if let Some(planned) = planned.next_if(|one| one.partition == number) {
                 let to: Vec<i32> = planned.replicas.iter().map(|id| id.0).collect();
-                count(&mut plan.after, &to, bytes);
-                let (topic, from) = (topic.name.clone(), target.to_vec());
+                count(&mut plan.after, &to, figures);
+                let (topic, from, bytes) = (topic.name.clone(), target.to_vec(), figures.bytes);
                 plan.moves.push(Move { topic, partition: partition.index, from, to, bytes });
                 continue;
             }
-            count(&mut plan.after, target, bytes);
+            count(&mut plan.after, target, figures);
             let must_move = match goal {
                 Goal::Balance => false,
                 Goal::Evacuate(id) => target.contains(&id),
@@ -192,6 +223,10 @@ impl Plan {
         if !skipped.is_empty() && (goal == Goal::Balance || !self.moves.is_empty()) {
             warnings.push(format!("{}; such a broker gets no replicas", skipped.join(", ")));
         }
+        if goal == Goal::Balance && !self.is_measured && survey.available().len() > 1 {
+            let why = "not every broker reports its load, so the plan goes by bytes and counts";
+            warnings.push(why.to_owned());
+        }
         if !self.leaderless.is_empty() {
             let partitions = some_partitions(&self.leaderless);
             warnings.push(format!("{partitions} cannot move without a leader"));
@@ -231,12 +266,14 @@ fn check_cordoned(survey: &Survey, moves: &[Move]) -> Result<(), Failure> {
     Ok(())
 }
 
-fn count(shares: &mut BTreeMap<i32, Share>, replicas: &[i32], bytes: u64) {
+fn count(shares: &mut BTreeMap<i32, Share>, replicas: &[i32], figures: &balance::Partition) {
     for (position, id) in replicas.iter().enumerate() {
         let share = shares.entry(*id).or_default();
         share.replicas += 1;
         share.preferred_leaders += u64::from(position == 0);
-        share.bytes = share.bytes.saturating_add(bytes);
+        share.bytes = share.bytes.saturating_add(figures.bytes);
+        let further = if position == 0 { figures.leader_load } else { 0 };
+        share.load = share.load.saturating_add(figures.load).saturating_add(further);
     }
 }
 
@@ -310,6 +347,10 @@ pub(in crate::cluster) fn elections(survey: &Survey, goal: Goal<'_>, moves: &[Mo
 
 #[cfg(test)]
 mod tests {
+    use corelog_core::autopilot::report::{Disk, Figures, Report};
+    use corelog_core::metadata::record::DirectoryId;
+    use corelog_wire::messages::autopilot::AutopilotState;
+
     use super::*;
     use crate::cluster::reassignments::Open;
 
@@ -368,6 +409,50 @@ mod tests {
         survey.partition_mut().leader = None;
         let plan = Plan::new(&survey, Goal::Evacuate(1)).expect("a plan");
         assert_eq!((plan.moves.len(), plan.leaderless), (2, vec!["t-0".to_owned()]));
+    }
+
+    /// Three brokers, with two partitions of one replica each. Those of broker 1 are hot.
+    fn with_loads(capacities: [u64; 3], hot: u64) -> Survey {
+        let mut survey = Survey::healthy();
+        survey.topics.clear();
+        survey.add_topic("u", &[&[1], &[1], &[2], &[2], &[3], &[3]]);
+        survey.topic_configs.clear();
+        for (id, capacity) in (1_u32..).zip(capacities) {
+            let mut disk = Disk {
+                id: DirectoryId([1; 16]),
+                file_system: id.into(),
+                capacity: capacity << 30,
+                free: (capacity - 2) << 30,
+                shards: 1,
+                replicas: 0,
+                total: Figures::default(),
+                listed: Vec::new(),
+            };
+            for index in [2 * id - 2, 2 * id - 1].map(PartitionIndex) {
+                let load = if id == 1 { hot } else { 0 };
+                let partition = TopicPartition { topic: TopicId([0; 16]), index };
+                disk.add(partition, Figures { bytes: 1 << 30, load, leader_load: load });
+            }
+            let report = Some(Report { disks: vec![disk], ..Report::default() }.encode());
+            let state = AutopilotState { report, ..AutopilotState::default() };
+            survey.report_mut(id.cast_signed()).disks.autopilot = Some(state);
+        }
+        survey
+    }
+
+    #[test]
+    fn a_balance_goes_by_the_reported_loads_and_disks() {
+        let plan = |survey: &Survey| Plan::new(survey, Goal::Balance).expect("a plan");
+        assert_eq!(plan(&with_loads([100; 3], 0)).moves, []);
+        assert_eq!(plan(&with_loads([100, 100, 400], 0)).after[&3].replicas, 4);
+        let mut survey = with_loads([100; 3], 50_000_000);
+        let loads = |shares: &BTreeMap<i32, Share>| shares.values().map(|it| it.load).max();
+        let hot = plan(&survey);
+        assert_eq!([loads(&hot.before), loads(&hot.after)], [Some(200_000_000), Some(100_000_000)]);
+        assert!(hot.warnings(&survey, Goal::Balance).is_empty());
+        survey.report_mut(3).disks.autopilot = None;
+        let blind = plan(&survey);
+        assert_eq!((blind.moves.len(), blind.warnings(&survey, Goal::Balance).len()), (0, 1));
     }
 
     #[test]

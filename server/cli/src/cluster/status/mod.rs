@@ -1,5 +1,6 @@
 //! `corelog cluster status`
 
+mod autopilot;
 mod brokers;
 mod controllers;
 mod disks;
@@ -121,6 +122,7 @@ fn findings(survey: &Survey) -> Vec<Finding> {
     findings.extend(reported::findings(survey));
     findings.extend(disks::findings(survey));
     findings.extend(partitions::findings(survey));
+    findings.extend(autopilot::finding(survey, &findings));
     findings.sort_by_key(|finding| (!finding.is_fault, finding.kind != DISK_FULL));
     findings
 }

@@ -140,7 +140,7 @@ impl Directory {
         let partitions = vec![PartitionRequest { partition_index: 0 }];
         let topics = vec![TopicRequest { topic_name: "__cluster_metadata".into(), partitions }];
         let mut here = self.open_here(Some(caller), VOTERS_TIMEOUT).ok()?;
-        let nodes = here.call(&DescribeQuorumRequest { topics }).ok()?.nodes;
+        let nodes = here.call(&DescribeQuorumRequest { topics, ..Default::default() }).ok()?.nodes;
         let listeners = nodes.iter().filter_map(|node| node.listeners.first());
         let voters = BTreeSet::from_iter(listeners.map(|at| address(&at.host, at.port.into())));
         (!voters.is_empty()).then_some(voters)

@@ -11,7 +11,8 @@ use super::*;
 
 fn of(topic: &str, partition_index: i32) -> DescribeQuorumRequest {
     let partitions = vec![PartitionRequest { partition_index }];
-    DescribeQuorumRequest { topics: vec![TopicRequest { topic_name: topic.into(), partitions }] }
+    let topics = vec![TopicRequest { topic_name: topic.into(), partitions }];
+    DescribeQuorumRequest { topics, ..Default::default() }
 }
 
 pub(super) fn of_metadata() -> DescribeQuorumRequest {
@@ -33,6 +34,7 @@ fn the_leader_describes_its_quorum_in_every_version() {
         voters: vec![(voter(1), progress(1)), (voter(2), progress(2))],
         observers: vec![progress(3)],
         findings: Default::default(),
+        autopilot: Default::default(),
     }))));
     for version in 0..=2 {
         let state = |node: u8| ReplicaState {

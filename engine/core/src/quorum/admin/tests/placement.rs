@@ -5,9 +5,11 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 
 use super::{Cluster, State, topic_id};
-use crate::id::TopicId;
+use crate::autopilot::report::{Disk, Figures, Received, Report, Reports};
+use crate::autopilot::room::Rooms;
+use crate::id::{Instant, TopicId};
 use crate::metadata::placer::{Placer, Replicas};
-use crate::metadata::record::BrokerId;
+use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::metadata::refusal::PlacementFault;
 use crate::quorum::admin::placement::{ClusterPlacer, MAX_REPLICAS};
 
@@ -145,4 +147,66 @@ fn a_command_places_a_bounded_number_of_replicas() {
     let mut placer = ClusterPlacer::new(&cluster.image);
     assert!(placer.place(topic_id(0), MAX_REPLICAS as u32 / 2, 2).is_ok());
     assert_eq!(placer.place(topic_id(1), 1, 1), Err(PlacementFault::TooManyReplicas(MAX_REPLICAS)));
+}
+
+/// Reports at the time 0 of disks with so many of 100 bytes used, and as much load.
+fn reports(cluster: &Cluster, used: &[u64]) -> Reports {
+    let received = |(id, used): (i32, &u64)| {
+        let disk = Disk {
+            id: DirectoryId([9; 16]),
+            file_system: id as u64,
+            capacity: 100,
+            free: 100 - used,
+            shards: 1,
+            replicas: 1,
+            total: Figures { bytes: *used, load: *used, leader_load: 0 },
+            listed: Vec::new(),
+        };
+        let report = Report { disks: vec![disk], ..Report::default() }.into();
+        let epoch = cluster.image.broker(BrokerId(id)).expect("a broker").epoch;
+        (BrokerId(id), Received { at: Instant(0), epoch, report })
+    };
+    (0..).zip(used).map(received).collect()
+}
+
+#[test]
+fn a_filling_broker_gets_only_the_replicas_that_no_other_can_take() {
+    // The racks, the reports, their age in seconds, the factor; the first broker's part of 12
+    // leaderships, and whether it has replicas.
+    type Row = (usize, &'static [u64], u64, u16, usize, bool);
+    let rows: [Row; 9] = [
+        (1, &[80, 50, 50, 50], 90, 3, 0, false),
+        (1, &[79, 50, 50, 50], 0, 3, 3, true),
+        (1, &[90, 50, 50, 50], 0, 4, 3, true),
+        (1, &[90, 95, 99, 90], 0, 3, 3, true),
+        (1, &[90, 50, 50, 50], 91, 3, 3, true),
+        (1, &[90, 50, 50], 0, 3, 3, true),
+        (2, &[90, 50, 50, 50], 0, 2, 0, false),
+        (4, &[90, 50, 50, 50], 0, 3, 0, false),
+        (3, &[50, 90, 50, 50], 0, 3, 3, true),
+    ];
+    for (racks, used, age, factor, led, has_replicas) in rows {
+        let cluster = even(racks, 4);
+        let now = Instant(0).plus_ms(age * 1_000);
+        let rooms = Rooms::new(&cluster.image, &reports(&cluster, used), now);
+        let mut placer = ClusterPlacer::new(&cluster.image).guided_by(&rooms);
+        let placed = placer.place(topic_id(1), 12, factor).unwrap();
+        let own = leaders(&placed).iter().filter(|id| id.0 == 0).count();
+        let found = (own, placed.iter().flatten().any(|id| id.0 == 0));
+        assert_eq!(found, (led, has_replicas), "{racks} racks, {used:?}, {age} s, {factor}");
+        assert!(spread(1..4, &leaders(&placed)) <= 1, "{used:?}");
+    }
+}
+
+#[test]
+fn a_new_broker_gets_more_small_topics_than_the_others_but_not_all() {
+    let cluster = even(1, 4);
+    let rooms = Rooms::new(&cluster.image, &reports(&cluster, &[0, 60, 60, 60]), Instant(0));
+    let placer = || ClusterPlacer::new(&cluster.image).guided_by(&rooms);
+    let place = |number| placer().place(topic_id(number), 1, 1).unwrap();
+    let all: Replicas = (0..1_000).flat_map(place).collect();
+    let own = leaders(&all).iter().filter(|id| id.0 == 0).count();
+    assert!((450..650).contains(&own), "{own}");
+    let large = placer().place(topic_id(0), 50, 3).unwrap();
+    assert!(spread(0..4, &leaders(&large)) <= 1 && spread(0..4, &followers(&large)) <= 3);
 }

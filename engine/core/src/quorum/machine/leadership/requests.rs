@@ -1,6 +1,8 @@
 //! The leader's requests: which of them wait, and who decides them.
 
 use super::{Condition, Leadership, Queued};
+use crate::autopilot::room::Rooms;
+use crate::autopilot::settings::Settings;
 use crate::id::{BrokerEpoch, CallId, ProducerId};
 use crate::io::peer::{IsrChange, PeerError};
 use crate::metadata::Record;
@@ -73,6 +75,8 @@ impl Leadership {
             Request::FetchSnapshot(fetch) => return Observers::fetch_snapshot(call, &fetch, cx),
             Request::DescribeQuorum => {
                 let mut description = Box::new(self.observers.describe(cx));
+                let lines = self.history.lines().cloned().collect();
+                description.autopilot = (Settings::of(self.pipeline.image()), lines);
                 let (findings, now) = (&mut description.findings, cx.now.instant);
                 self.comparisons.add_findings(findings, now);
                 findings.add_all(self.judge.findings(self.pipeline.image()).into_iter());
@@ -135,7 +139,9 @@ impl Leadership {
         let silent = others.filter(|voter| reports.iter().all(|(id, _)| *id != voter.id.node));
         let reported = reports.iter().map(|(id, features)| (*id, Some(features)));
         let controllers = Vec::from_iter(reported.chain(silent.map(|one| (one.id.node, None))));
+        let rooms = Rooms::new(self.pipeline.image(), &self.reports, cx.now.instant);
         self.decide(cx, |draft, _| {
+            draft.set_rooms(rooms);
             Ok(Response::Admin(admin::decide_among(draft, command, &controllers)))
         })
     }

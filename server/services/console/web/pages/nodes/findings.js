@@ -23,7 +23,8 @@ const OF_TOPICS = [
   "low_min_isr",
   "unreplicated"
 ];
-const OF_NODES = /^(no_|voter_|even_voters|not_a_voter|reassigning|imbalance|rack_|.*throttle)/;
+const OF_NODES =
+  /^(autopilot_|no_|voter_|even_voters|not_a_voter|reassigning|imbalance|rack_|.*throttle)/;
 
 /**
  * A broker's advice on its hot cores, as notes.

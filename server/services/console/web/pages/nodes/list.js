@@ -1,9 +1,10 @@
-// All nodes, their quorum, and the reassignments in progress.
+// All nodes, their quorum, the autopilot, and the reassignments in progress.
 
 import { byteRate, bytes, plural } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
 import { Loaded, Page, Table } from "../../ui/index.js";
 import { withRemote } from "../../ui/remote.js";
+import { AutopilotCard } from "./autopilot.js";
 import { LoadMeter } from "./cores.js";
 import { DrainAction } from "./drain.js";
 import { figure } from "./figure.js";
@@ -97,6 +98,7 @@ function Nodes({ status, activity }) {
       rowKey=${(/** @type {Row} */ node) => String(node.id)}
     />
     <${Reassignments} status=${status} />
+    ${(!isAlone || nodes[0].directories.length > 1) && html`<${AutopilotCard} />`}
     ${isAlone
       ? html`<p class="muted">
           This is a single node, so it has no quorum of controllers, and nothing to balance or

@@ -97,7 +97,7 @@ export function BalanceAction() {
     done="Balanced the cluster"
     onOpen=${form.reset}
   >
-    <p>Spreads replicas and leaders evenly over brokers and racks. Clients keep working.</p>
+    <p>Spreads load, bytes and replicas evenly over brokers and racks. Clients keep working.</p>
     <${TextField}
       label="Throttle"
       placeholder="No limit"
