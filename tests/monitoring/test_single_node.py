@@ -12,7 +12,8 @@ from tests.monitoring.prometheus import Prometheus, program, write_rules
 pytestmark = pytest.mark.soak
 
 
-@pytest.mark.parametrize("subject", ["security", "mirror", "store", "queue", "slow", "autopilot"])
+@pytest.mark.parametrize(
+    "subject", ["security", "mirror", "store", "queue", "slow", "autopilot", "quorum"])
 def test_alerts_fire_and_end(binary, tmp_path, subject):
     write_rules(binary, tmp_path)
     tests = shutil.copy(Path(__file__).with_name(f"{subject}_alerts.yml"), tmp_path)

@@ -53,6 +53,10 @@ pub enum Path {
     SidelinedReturn,
     /// A fetch was sent on a catch-up lane.
     CatchUpFetch,
+    /// The autopilot has begun or ended a move.
+    AutopilotMove,
+    /// A replica that it adds has fetched.
+    PacedFetch,
     /// A leader had evicted a fetch session.
     SessionEvicted,
     /// A parked partition had news for its follower.
@@ -203,6 +207,7 @@ impl Counters {
     pub(super) fn count_request(&mut self, channel: Channel, request: &PeerRequest) {
         self.count(match (channel, request) {
             (Channel::Lane(_, LaneClass::CatchUp), PeerRequest::Fetch(_)) => Path::CatchUpFetch,
+            (Channel::Lane(_, LaneClass::Paced), PeerRequest::Fetch(_)) => Path::PacedFetch,
             (_, PeerRequest::AssignDirectories(..)) => Path::DirectoryAssignment,
             (_, PeerRequest::WriteMarkers(_)) => Path::RemoteMarker,
             (_, PeerRequest::AddPartitions(_)) => Path::RemoteVerification,

@@ -12,6 +12,7 @@
 
 mod arrivals;
 mod audit;
+mod autopilot;
 mod broker;
 mod clients;
 mod controller;
@@ -148,6 +149,7 @@ impl Cluster {
         let plan = if matches!(seed % 8, 1 | 3 | 4) { plan.with_default_minimum() } else { plan };
         let plan = if seed % 7 == 4 { plan.with_slow_brokers(seed) } else { plan };
         let plan = if workloads.has_moves { plan.with_moves() } else { plan };
+        let plan = if seed % 5 == 2 { plan.with_short_rounds(seed) } else { plan };
         let mut cluster = Cluster::with_plan(plan, (seed, setup), detail);
         cluster.mover = workloads.has_moves.then(|| Mover::new(seed));
         cluster.env.tiering = workloads.has_tiers.then(|| Tiering::new(seed, TIERING_PACE_MS));

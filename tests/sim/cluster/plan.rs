@@ -124,6 +124,7 @@ impl Plan {
             election_us: session_ms * rng.pick(&[100, 300]),
             refusals: rng.pick(&[0, 0, 20, 100]),
             lies: rng.pick(&[0, 0, 2, 10]),
+            move_rate: None,
         }
     }
 

@@ -27,6 +27,8 @@ fn a_few_seeds_reach_the_rare_paths() {
         Path::Truncation,
         Path::LogReset,
         Path::CatchUpFetch,
+        Path::AutopilotMove,
+        Path::PacedFetch,
         Path::SessionEvicted,
         Path::Unparked,
         Path::SnapshotInstalled,

@@ -118,6 +118,8 @@ pub enum Message {
     IsrAltered(Vec<(IsrChange, Result<CommittedIsr, PeerError>)>),
     /// The shard that says so has fetched so many bytes of throttled replicas.
     FollowerThrottle(Spent),
+    /// The shard that says so has used so many microseconds of the pace of the autopilot's copies.
+    FollowerPace(Spent),
     /// The sender has uploaded so many bytes, which count towards the copy rate.
     Uploaded(u64),
     /// Whether this broker should leave the partition's leadership to another in-sync replica (to

@@ -106,8 +106,11 @@ pub enum LaneClass {
     Joining,
     /// Replicas that are outside the ISR and below the leader's high watermark.
     CatchUp,
-    /// The same, if `follower.replication.throttled.replicas` names them.
+    /// The same, if `follower.replication.throttled.replicas` names them, or an operator's
+    /// throttled move adds them.
     Throttled,
+    /// The same, if the autopilot adds them.
+    Paced,
 }
 
 /// One request. [`PeerResponse`] has a variant of the same name for each.

@@ -2,6 +2,9 @@
 //! over shards. So every shard keeps a copy of one token bucket and tells the others its spending.
 //! Bytes that exceed the credit become a debt, which keeps the long-term rate exact. The shards
 //! whose replicas are catching up divide the credit, so that they do not all spend the same bytes.
+//!
+//! The new replicas of an operator's throttled move share the bucket. It has the rate of those
+//! moves unless Kafka's config sets one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -34,6 +37,10 @@ pub(crate) struct Throttle {
     rate_config: &'static str,
     replicas_config: &'static str,
     message: fn(Spent) -> Message,
+    /// A rate that does not depend on the image.
+    fixed_rate: Option<u64>,
+    /// Whether `rate_config` is set.
+    is_configured: bool,
     /// The image version from which `bucket` has its rate.
     version: Option<u64>,
     /// `None` while no rate is set.
@@ -116,6 +123,8 @@ impl Throttle {
             rate_config,
             replicas_config,
             message,
+            fixed_rate: None,
+            is_configured: false,
             version: None,
             bucket: None,
             topics: Map::default(),
@@ -127,9 +136,26 @@ impl Throttle {
         }
     }
 
+    /// A bucket that earns so many units a second, and that no config names.
+    pub(crate) fn fixed(rate: u64, message: fn(Spent) -> Message) -> Throttle {
+        Throttle { fixed_rate: Some(rate), ..Throttle::new("", "", message) }
+    }
+
+    /// Whether a replica that is out of sync waits for credit: a throttled move adds it, or the
+    /// throttle [applies](Self::applies) to the partition.
+    pub(crate) fn holds(
+        &mut self,
+        partition: TopicPartition,
+        replica: BrokerId,
+        cx: &Context<'_>,
+    ) -> bool {
+        let last = cx.placement.image().move_to(partition, replica);
+        last.is_some_and(|last| last.rate.is_some()) || self.applies(partition, cx)
+    }
+
     /// Whether a rate is set, and the topic lists this broker's replica of the partition.
     pub(crate) fn applies(&mut self, partition: TopicPartition, cx: &Context<'_>) -> bool {
-        if self.refill(cx).is_none() {
+        if self.refill(cx).is_none() || !self.is_configured {
             return false;
         }
         let Some(topic) = cx.placement.image().topic_by_id(partition.topic) else { return false };
@@ -233,10 +259,15 @@ impl Throttle {
             let rate = [Some(cx.placement.broker()), None].into_iter().find_map(|broker| {
                 image.broker_configs(broker).get(self.rate_config)?.trim().parse::<i64>().ok()
             });
-            let rate = rate.filter(|rate| *rate < i64::MAX).map(|rate| i128::from(rate.max(1)));
+            let rate = rate.filter(|rate| *rate < i64::MAX).map(|rate| rate.max(1).unsigned_abs());
+            self.is_configured = rate.is_some();
+            let rate = self.fixed_rate.or(rate).or_else(|| Some(image.move_rate()?.0));
             let credit = self.bucket.map_or(0, |bucket| bucket.credit);
-            self.bucket = rate.map(|rate| Bucket { rate, credit, refilled: now });
-            if self.bucket.is_none() || self.topics.len() > image.topic_count() {
+            self.bucket = rate.map(|rate| {
+                let rate = i128::from(rate.max(1));
+                Bucket { rate, credit: credit.min(rate * BURST_US), refilled: now }
+            });
+            if !self.is_configured || self.topics.len() > image.topic_count() {
                 self.topics = Map::default();
             }
         }

@@ -5,6 +5,7 @@ use std::vec;
 
 use crate::id::{EffectId, Instant, LeaderEpoch, TopicPartition};
 use crate::io::peer::{LaneClass, LogBound, PeerError, ReplicaFetch, ReplicaFetched};
+use crate::lanes::pace::Transfer;
 use crate::lanes::roster::Roster;
 use crate::lanes::session::Session;
 use crate::metadata::image::Address;
@@ -14,8 +15,13 @@ use crate::storage::Share;
 /// Milliseconds that a leader may hold a request if a partition may soon wait for the next one.
 pub(super) const SHORT_WAIT_MS: u32 = 20;
 
-pub(super) const CLASSES: [LaneClass; 4] =
-    [LaneClass::InSync, LaneClass::Joining, LaneClass::CatchUp, LaneClass::Throttled];
+pub(super) const CLASSES: [LaneClass; 5] = [
+    LaneClass::InSync,
+    LaneClass::Joining,
+    LaneClass::CatchUp,
+    LaneClass::Throttled,
+    LaneClass::Paced,
+];
 
 /// Names a lane of a shard. In-sync lanes sort first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,7 +38,7 @@ impl LaneKey {
     pub(super) fn share(self) -> Share {
         match self.class {
             LaneClass::InSync | LaneClass::Joining => Share::InSync,
-            LaneClass::CatchUp | LaneClass::Throttled => Share::CatchUp,
+            LaneClass::CatchUp | LaneClass::Throttled | LaneClass::Paced => Share::CatchUp,
         }
     }
 }
@@ -49,6 +55,8 @@ pub(super) struct Lane {
     /// Partitions whose fetched batches wait for an append call.
     pub(super) appending: VecDeque<TopicPartition>,
     pub(super) commits: Commits,
+    /// The last response of a paced lane, until it is charged.
+    pub(super) transfer: Option<Transfer>,
     /// The earliest time of the next request.
     pub(super) not_before: Instant,
     /// Requests that have failed in a row.

@@ -14,6 +14,7 @@ use crate::lanes::lane::{CLASSES, Lane, LaneKey};
 use crate::lanes::roster::Turn;
 use crate::lanes::untruncated::{Outlook, Remedy};
 use crate::lanes::{Lanes, PIECE};
+use crate::metadata::image::Reason;
 use crate::metadata::record::BrokerId;
 use crate::partition::Partitions;
 use crate::replica::Role;
@@ -30,6 +31,8 @@ pub(super) struct Member {
     /// The log start offset that the leader was told last.
     pub(super) reported_start: Offset,
     lag: u64,
+    /// The least lag that a paced response of this leader has shown.
+    least_lag: u64,
     /// Whether it has had a fault, and no progress since.
     is_failed: bool,
     /// The repair that its truncation waits for.
@@ -61,11 +64,19 @@ impl Member {
             place: Place::Nowhere,
             reported_start: Offset::ZERO,
             lag: 0,
+            least_lag: u64::MAX,
             is_failed: false,
             repair: None,
             checks_start: false,
             is_retired: false,
         }
+    }
+
+    /// Whether it is closer to its leader than at any earlier call.
+    pub(super) fn take_gain(&mut self) -> bool {
+        let has_gained = self.lag < self.least_lag;
+        self.least_lag = self.least_lag.min(self.lag);
+        has_gained
     }
 
     /// The lane in whose roster it is.
@@ -142,6 +153,7 @@ impl Lanes {
             }
         }
         self.set_lag(partition, 0);
+        self.member(partition).least_lag = u64::MAX;
         self.set_failed(partition, false);
         self.member(partition).repair = None;
         let step = self.member(partition).follower.reset(epoch);
@@ -316,21 +328,21 @@ impl Lanes {
 
     /// A replica is in sync if it is in the ISR, or has reached the leader's high watermark.
     fn class_of(&mut self, partition: TopicPartition, cx: &Context<'_>) -> LaneClass {
-        let member = self.member(partition);
-        let is_in_isr = || {
-            let state = cx.placement.image().partition(partition);
-            state.is_some_and(|state| state.isr.contains(&cx.placement.broker()))
-        };
+        let (member, image, own) =
+            (self.member(partition), cx.placement.image(), cx.placement.broker());
+        let is_in_isr = || image.partition(partition).is_some_and(|state| state.isr.contains(&own));
         if (member.follower.leader().is_some() && member.lag == 0) || is_in_isr() {
             LaneClass::InSync
-        } else if self.throttle.applies(partition, cx) {
+        } else if self.throttle.holds(partition, own, cx) {
             LaneClass::Throttled
+        } else if image.move_to(partition, own).is_some_and(|it| it.reason != Reason::Operator) {
+            LaneClass::Paced
         } else {
             LaneClass::CatchUp
         }
     }
 
-    fn choose_lane(&mut self, partition: TopicPartition, cx: &Context<'_>) -> LaneKey {
+    pub(super) fn choose_lane(&mut self, partition: TopicPartition, cx: &Context<'_>) -> LaneKey {
         let class = self.class_of(partition, cx);
         let key = LaneKey { class, leader: self.member(partition).leader };
         let is_blocked = self.lanes.get(&key).is_some_and(Lane::is_in_long_poll);

@@ -4,7 +4,8 @@
 //! - `follower`, `batches`, `untruncated`: the rules of one partition
 //! - `members`: performs a follower's steps, and chooses its lane
 //! - `lane`, `roster`, `session`: the state of one lane
-//! - `requests`, `responses`: its traffic, in bounded pieces
+//! - `requests`, `responses`: its traffic, in bounded pieces; `pace`: the pauses of the autopilot's
+//!   copies
 //! - `revival`: offline replicas that are fetched again; `old_logs`: the files that they had
 //! - `restarts`, `inquiries`, `inquiry`: followers that restart from the object store
 //! - `notices`: for the operator; `overdue`: the leaders that do not respond
@@ -18,6 +19,7 @@ mod members;
 mod notices;
 mod old_logs;
 mod overdue;
+mod pace;
 mod requests;
 mod responses;
 mod restarts;
@@ -48,6 +50,7 @@ use lane::{Lane, LaneKey};
 use members::Member;
 use notices::Notices;
 use old_logs::OldLogs;
+use pace::Pace;
 use revival::Revival;
 pub(crate) use revival::is_redundant;
 pub(crate) use untruncated::Outlook;
@@ -82,6 +85,7 @@ pub(crate) struct Lanes {
     /// The number of members with each lag above 0.
     lags: BTreeMap<u64, u32>,
     throttle: Throttle,
+    pace: Pace,
     revival: Revival,
     old_logs: OldLogs,
     /// The followers that ask the store for a restart state.
@@ -118,6 +122,7 @@ impl Lanes {
                 "follower.replication.throttled.replicas",
                 Message::FollowerThrottle,
             ),
+            pace: Pace::new(),
             revival: Revival::new(setup),
             old_logs: OldLogs::new(setup),
             restarts: Inquiries::default(),
@@ -138,6 +143,7 @@ impl Lanes {
             self.backoffs.first().map(|(at, _)| *at),
             self.starts.front().map(|(at, _)| *at),
             self.throttle.next_deadline(),
+            self.pace.next_deadline(),
             self.revival.next_deadline(),
             self.old_logs.next_deadline(),
             self.notices.next_deadline(),
@@ -158,6 +164,11 @@ impl Lanes {
         self.throttle.on_spent(from, spent, cx);
     }
 
+    /// Another shard has copied for the autopilot.
+    pub(crate) fn on_paced(&mut self, from: ShardId, spent: Spent, cx: &Context<'_>) {
+        self.pace.on_spent(from, spent, cx);
+    }
+
     pub(crate) fn on_tick(&mut self, partitions: &mut Partitions, cx: &mut Context<'_>) {
         if self.is_stopped {
             return;
@@ -169,6 +180,7 @@ impl Lanes {
         self.revival.on_tick(&mut self.old_logs, partitions, cx);
         self.old_logs.on_tick(partitions, cx);
         self.throttle.on_tick(cx);
+        self.pace.on_tick(cx);
         self.notices.on_tick(cx);
     }
 

@@ -90,6 +90,11 @@ impl Lanes {
         if lane.commits.delays(now) {
             return Err(Some(lane.commits.until));
         }
+        let has_ended = lane.commits.is_empty() || !lane.roster.is_empty();
+        if let Some(transfer) = lane.transfer.take_if(|_| has_ended) {
+            self.pace.charge(transfer, cx);
+        }
+        self.release_unthrottled(key, budget, cx);
         while let Some(partition) = self.next_joining(key).filter(|_| *budget > 1) {
             *budget -= 1;
             self.transfer(partition, key);
@@ -112,13 +117,26 @@ impl Lanes {
         Ok(Box::new(Draft { address, request, has_forgotten: false }))
     }
 
+    /// A lane that waits for credit gets no response that would move its members to other lanes.
+    fn release_unthrottled(&mut self, key: LaneKey, budget: &mut usize, cx: &Context<'_>) {
+        while matches!(key.class, LaneClass::Throttled | LaneClass::Paced)
+            && *budget > 1
+            && let Some(partition) = self.lane(key).roster.first()
+            && let Some(to) = Some(self.choose_lane(partition, cx)).filter(|to| *to != key)
+        {
+            *budget -= 1;
+            self.transfer(partition, to);
+            self.due = Some(cx.now.instant);
+        }
+    }
+
     /// A partition that waits in the joining lane for this lane's next request.
     fn next_joining(&self, key: LaneKey) -> Option<TopicPartition> {
         let joining = self.lanes.get(&key.with(LaneClass::Joining));
         joining.filter(|_| key.class == LaneClass::InSync)?.roster.first()
     }
 
-    /// The lane's part of its memory share and of the throttle.
+    /// The lane's part of its memory share, and of the throttle or the pace.
     fn response_limit(
         &mut self,
         key: LaneKey,
@@ -130,9 +148,12 @@ impl Lanes {
         if room == 0 {
             return Err(Some(recheck));
         }
-        if key.class == LaneClass::Throttled {
-            room = room.min(self.throttle.allowance(cx).map_err(|at| Some(at.min(recheck)))?);
-        }
+        let allowance = match key.class {
+            LaneClass::Throttled => self.throttle.allowance(cx),
+            LaneClass::Paced => self.pace.allowance(cx),
+            LaneClass::InSync | LaneClass::Joining | LaneClass::CatchUp => Ok(room),
+        };
+        room = room.min(allowance.map_err(|at| Some(at.min(recheck)))?);
         let peers = self.lanes.keys().filter(|other| other.class == key.class).count();
         let part = u32::try_from(room / peers as u64).unwrap_or(u32::MAX);
         Ok(part.min(self.settings.fetch_response_bytes).max(1))

@@ -11,6 +11,7 @@ use crate::io::notice::lane::LaneNotice;
 use crate::io::peer::{LaneClass, LogBound, PeerError, PeerFailure, PeerResponse, ReplicaFetched};
 use crate::lanes::follower::{LeaderLog, Step};
 use crate::lanes::lane::{Activity, LaneKey, Reading};
+use crate::lanes::pace::Transfer;
 use crate::lanes::session::is_session_error;
 use crate::lanes::{Lanes, PIECE};
 use crate::partition::Partitions;
@@ -46,6 +47,7 @@ impl Lanes {
                 let is_futile = cx.now.instant.ms_since(sent) <= u64::from(wait_ms / 2)
                     && !lane.roster.has_later();
                 lane.session = lane.session.after_response(session);
+                lane.transfer = (key.class == LaneClass::Paced).then(|| Transfer::new(sent));
                 lane.sessionless =
                     if session == 0 { lane.sessionless.saturating_add(1) } else { 0 };
                 lane.activity = Activity::Reading(Reading { parts: parts.into_iter(), is_futile });
@@ -199,6 +201,9 @@ impl Lanes {
         if !matches!(step, Step::Truncate(_)) {
             self.follow_leader(partition, partitions, cx);
         }
+        if key.class == LaneClass::Paced && bytes > 0 {
+            self.note_paced(key, partition, bytes, cx);
+        }
         if step == Step::Continue {
             self.set_failed(partition, false);
             self.reclassify(partition, partitions, cx);
@@ -206,6 +211,14 @@ impl Lanes {
             self.perform(partition, step, partitions, cx);
         }
         has_news
+    }
+
+    fn note_paced(&mut self, key: LaneKey, id: TopicPartition, bytes: u64, cx: &Context<'_>) {
+        let has_gained = self.member(id).take_gain();
+        let last = cx.placement.image().last_move(id).filter(|_| has_gained);
+        if let Some(transfer) = &mut self.lane(key).transfer {
+            transfer.add(bytes, last.map(|last| last.reason));
+        }
     }
 
     /// Appends at most so many batches and about so many bytes of a partition, and returns the same

@@ -150,10 +150,13 @@ impl Partitions {
             (leader.expect("it leads"), replication.view(log, &self.placement, cx));
         leader.admit(&fetch, &view)?;
         want.isolation = Isolation::LogEnd;
-        if fetch.offset < view.end && replication.throttle.applies(log.partition(), cx) {
-            admitted.charge =
-                if leader.is_in_isr(fetch.id) { Charge::InSync } else { Charge::OutOfSync };
-        }
+        let (throttle, partition) = (&mut replication.throttle, log.partition());
+        admitted.charge = match leader.is_in_isr(fetch.id) {
+            _ if fetch.offset >= view.end => Charge::None,
+            true if throttle.applies(partition, cx) => Charge::InSync,
+            false if throttle.holds(partition, fetch.id, cx) => Charge::OutOfSync,
+            _ => Charge::None,
+        };
         let is_held =
             admitted.charge == Charge::OutOfSync && !replication.throttle_read(slot, want, cx);
         // Without its earlier epochs, the log cannot confirm the records below its local start.

@@ -1,9 +1,12 @@
 //! The events that a controller takes from its driver, and the effects that it asks for.
 
+use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::autopilot::planner::Planner;
+use crate::autopilot::round::{Decision, Situation};
 use crate::file::SnapshotId;
 use crate::id::{CallId, LeaderEpoch};
 use crate::metadata::Image;
@@ -12,7 +15,7 @@ use crate::metadata::record::BrokerId;
 use crate::quorum::foundation::QuorumSnapshot;
 use crate::quorum::notice::ControllerNotice;
 use crate::quorum::request::{Leader, Refused, ReplicaProgress, Request, Response, VoterChange};
-use crate::quorum::voters::{VoterId, VoterSet};
+use crate::quorum::voters::{Voter, VoterId, VoterSet};
 
 /// A connection to a controller listener. Ids are not reused within a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -47,6 +50,10 @@ pub enum Event {
     Snapshotted(SnapshotId, Result<Bytes, String>),
     /// The result of [`Effect::ChangeVoters`]. On success it follows the new [`Event::Voters`].
     VotersChanged(Result<(), Refused>),
+    /// The result of [`Effect::Plan`].
+    Planned(Box<Planned>),
+    /// The result of [`Effect::CallRoll`].
+    Roll(Roll),
     /// The machine's deadline may have passed.
     Timer,
 }
@@ -67,10 +74,60 @@ pub enum Effect {
     ChangeVoters(VoterChange, u64),
     /// Hands the leadership to the most advanced of these voters, if one has caught up.
     TransferLeadership(Vec<VoterId>),
+    /// Runs a round of the autopilot on another thread. Results in one [`Event::Planned`].
+    Plan(Box<Round>),
+    /// Finds out which controllers run. Results in one [`Event::Roll`].
+    CallRoll,
     /// Logs a line.
     Notice(ControllerNotice),
     /// A committed batch cannot be replayed, for this reason. The controller must stop.
     Fail(String),
+}
+
+/// A round of the autopilot. The planner travels with it, so no state is shared.
+pub struct Round {
+    /// Counts the rounds of this process.
+    pub(super) number: u64,
+    pub(super) planner: Planner,
+    pub(super) situation: Situation,
+}
+
+/// A finished round.
+pub struct Planned {
+    pub(super) number: u64,
+    pub(super) planner: Planner,
+    pub(super) decision: Decision,
+}
+
+impl Round {
+    /// Decides, in a time that grows with the cluster.
+    #[must_use]
+    pub fn run(mut self) -> Event {
+        let decision = self.planner.decide(&self.situation);
+        Event::Planned(Box::new(Planned { number: self.number, planner: self.planner, decision }))
+    }
+}
+
+impl fmt::Debug for Round {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "round {}", self.number)
+    }
+}
+
+impl fmt::Debug for Planned {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "round {}: {:?}", self.number, self.decision)
+    }
+}
+
+/// The other controllers, as the leader sees them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Roll {
+    /// The voters that have not responded within a lease, each with the milliseconds since it last
+    /// did; `u64::MAX` if it never has in this epoch.
+    pub silent: Vec<(VoterId, u64)>,
+    /// The controllers that are no voters, and offer to take the place of one.
+    pub spares: Vec<Voter>,
 }
 
 /// The outcome of an attempt to connect.

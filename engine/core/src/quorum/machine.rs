@@ -147,7 +147,12 @@ fn notify(leadership: Option<&mut Leadership>, event: Event, cx: &mut Context<'_
         (Event::Disconnected(connection), Some(leadership)) => {
             leadership.on_disconnected(connection, cx);
         }
-        (Event::Progress(_) | Event::Disconnected(_), None) => {}
+        (Event::Planned(planned), Some(leadership)) => leadership.on_planned(*planned, cx),
+        (Event::Roll(roll), Some(leadership)) => leadership.on_roll(&roll, cx),
+        (
+            Event::Progress(_) | Event::Disconnected(_) | Event::Planned(_) | Event::Roll(_),
+            None,
+        ) => {}
         (other, _) => unreachable!("{other:?} has a handler of its own"),
     }
 }
@@ -169,6 +174,7 @@ fn serve(
                 voters: cx.node.voters.clone(),
                 image: cx.node.image.clone(),
                 slow_brokers: leadership.as_ref().map_or(0, Leadership::slow_brokers),
+                tolerated_failures: leadership.as_ref().and_then(Leadership::tolerated_failures),
                 counters: cx.node.counters,
             };
             cx.respond(call, Ok(Response::Status(Box::new(status))));

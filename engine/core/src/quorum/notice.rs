@@ -4,6 +4,7 @@ mod partitions;
 
 use std::fmt;
 
+use crate::autopilot::history::{Line, Stance};
 use crate::file::SnapshotId;
 use crate::id::{BrokerEpoch, LeaderEpoch, TopicId};
 use crate::io::notice::lifecycle::Return;
@@ -11,6 +12,9 @@ use crate::metadata::image::Address;
 use crate::metadata::record::{BrokerId, DirectoryId};
 
 pub use partitions::{ChangeCause, PartitionNotice};
+
+const REMOVED_THROTTLE: &str =
+    "removed the throttle of an interrupted command, since nothing moves";
 
 /// One line of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,6 +39,10 @@ pub enum ControllerNotice {
     Broker(BrokerId, BrokerNotice),
     /// Partitions have changed.
     Partitions(PartitionNotice),
+    /// The autopilot has acted, or has a new reason not to.
+    Autopilot(Line),
+    /// It has removed the throttle of a command, since no reassignment is left.
+    ThrottleRemoved,
     /// It refuses requests, because so many are waiting.
     Overloaded(usize),
     /// It has dropped a decision that would take a batch of so many bytes. The limit.
@@ -96,6 +104,8 @@ impl ControllerNotice {
             | Self::HandingOver
             | Self::Voters(_)
             | Self::Grown(_)
+            | Self::Autopilot(_)
+            | Self::ThrottleRemoved
             | Self::Snapshot(..) => Severity::Info,
             Self::Stalled(_)
             | Self::Unreachable(_)
@@ -122,6 +132,14 @@ impl BrokerNotice {
             | Self::Dead(_)
             | Self::DirectoriesFailed(_) => Severity::Warning,
         }
+    }
+}
+
+fn speaker(stance: Stance) -> &'static str {
+    match stance {
+        Stance::Does | Stance::Did => "autopilot",
+        Stance::Advises => "autopilot advises",
+        Stance::Declines => "autopilot declines",
     }
 }
 
@@ -157,6 +175,8 @@ impl fmt::Display for ControllerNotice {
             Self::Broker(id, notice) => write!(f, "broker {} {notice}", id.0),
             Self::Partitions(notice) => notice.fmt(f),
             Self::Slowness(_, text) => f.write_str(text),
+            Self::Autopilot(line) => write!(f, "{}: {}", speaker(line.stance), line.text),
+            Self::ThrottleRemoved => f.write_str(REMOVED_THROTTLE),
             Self::Overloaded(limit) => write!(
                 f,
                 "the controller refuses requests, because {limit} are waiting; check the voters' \

@@ -43,6 +43,8 @@ pub enum Request {
     ElectLeaders(Election, Option<Vec<TopicPartition>>),
     /// AlterPartitionReassignments.
     Reassign(Reassignments),
+    /// The same without partitions: a rate, or none, for the operators' reassignments in progress.
+    ThrottleMoves(Option<u64>),
     /// UnregisterBroker.
     Unregister(BrokerId),
     /// UnregisterController.
@@ -80,6 +82,8 @@ pub enum Response {
     ElectLeaders(Vec<(TopicPartition, Result<(), Refused>)>),
     /// In the order of the request.
     Reassign(Vec<Result<(), Refused>>),
+    /// The rate is committed.
+    ThrottleMoves,
     /// The broker is not registered any more.
     Unregister,
     /// The controller is not registered any more.
@@ -172,6 +176,8 @@ pub struct Reassignments {
     pub targets: Vec<(TopicPartition, Option<Vec<BrokerId>>)>,
     /// Whether a target may have another number of replicas (KIP-860).
     pub may_change_factor: bool,
+    /// The bytes per second that a broker may send, or receive, for the new replicas.
+    pub rate: Option<u64>,
 }
 
 /// See [`Request::ChangeVoters`].
@@ -242,6 +248,8 @@ pub struct ControllerStatus {
     pub image: Arc<Image>,
     /// The brokers that it has named as slow, or that are sidelined; 0 unless it leads.
     pub slow_brokers: usize,
+    /// How many more voters may fail; `None` unless it leads, and has looked.
+    pub tolerated_failures: Option<usize>,
     /// Events since the start of this process.
     pub counters: ControllerCounters,
 }

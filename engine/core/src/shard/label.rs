@@ -167,6 +167,7 @@ impl Message {
             Message::DirectoryOffline => Label::of("a directory that is offline"),
             Message::ShardOffline => Label::of("a shard that is offline"),
             Message::Disk(_) => Label::of("another shard's room on the disk"),
+            Message::FollowerPace(_) => Label::of("the followers' pace"),
             Message::FollowerThrottle(_) => Label::of("the followers' throttle"),
             Message::Uploaded(_) => Label::of("the copy rate"),
             Message::Balance(_) => Label::of("the balance of the shards"),

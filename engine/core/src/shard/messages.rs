@@ -6,6 +6,7 @@ use crate::id::{CallId, ShardId};
 use crate::io::context::Context;
 use crate::io::download::DownloadMessage::{Deferred, Spent};
 use crate::io::message::{Answer, Message, OwnerCall};
+use crate::io::peer::Envelope;
 use crate::metadata::{Command, Delta};
 use crate::placement::DefaultOwners;
 use crate::shard::{Shard, balance, disk_reports};
@@ -43,15 +44,13 @@ impl Shard {
             Message::Weigh => disk_reports::weigh(from, storage, cx),
             Message::Weighed(topics) => self.disk_reports.on_weighed(topics, storage, cx),
             Message::Command(id, command) => self.on_command(OwnerCall { from, id }, command, cx),
-            Message::Forward(id, envelope) => {
-                let channel = self.channel.as_mut().expect("a single node forwards nothing");
-                channel.on_forward(OwnerCall { from, id }, *envelope, cx);
-            }
+            Message::Forward(id, it) => self.on_forward(OwnerCall { from, id }, *it, cx),
             Message::AlterIsr(changes) => {
                 let channel = self.channel.as_mut().expect("a single node has no followers");
                 channel.on_alter_isr(from, changes);
             }
             Message::IsrAltered(decided) => self.partitions.on_isr_altered(decided, cx),
+            Message::FollowerPace(spent) => self.lanes.on_paced(from, spent, cx),
             Message::FollowerThrottle(spent) => self.lanes.on_throttled(from, spent, cx),
             Message::DeclineLeadership(partition, is_on) => self.on_declined(partition, is_on),
             Message::LeaderOverdue(leader, is_on) => self.on_overdue(leader, from, is_on),
@@ -72,6 +71,11 @@ impl Shard {
                 self.transactions.on_request(asker, to, call.request, &mut self.partitions, cx);
             }
         }
+    }
+
+    fn on_forward(&mut self, call: OwnerCall, envelope: Envelope, cx: &mut Context<'_>) {
+        let channel = self.channel.as_mut().expect("a single node forwards nothing");
+        channel.on_forward(call, envelope, cx);
     }
 
     fn on_publish(

@@ -7,6 +7,7 @@
 //! - [`room`]: the brokers against their mean, and their room for new partitions
 //! - [`history`]: the lines that say what it does, and why
 //! - [`disks`]: evens out the directories of one broker
+//! - [`voters`]: the replacement of a dead voter, as the metadata record it
 //! - [`round`]: the input and the output of the planner
 //! - [`space`], [`figures`]: the reports as disk space, and as the input of `balance`
 //! - [`planner`]: decides which replicas and leaderships move between brokers
@@ -22,3 +23,4 @@ pub mod round;
 pub mod settings;
 pub mod slow;
 pub mod space;
+pub mod voters;

@@ -4,3 +4,4 @@ pub mod caching;
 pub mod cluster;
 pub mod controller;
 pub mod log;
+pub mod throttle;

@@ -2,6 +2,9 @@
 
 use std::collections::BTreeMap;
 
+pub(super) use corelog_core::settings::throttle::{
+    TEMPORARY_THROTTLE, THROTTLED_RATES, THROTTLED_REPLICAS,
+};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use corelog_wire::messages::incremental_alter_configs::{
@@ -12,15 +15,6 @@ use corelog_wire::text::Str;
 use crate::client::Connection;
 use crate::failure::{Failure, check};
 
-/// The rates of a replication throttle (KIP-73), for leaders and for followers.
-pub(super) const THROTTLED_RATES: [&str; 2] =
-    ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
-/// A topic's replicas to which those rates apply.
-pub(super) const THROTTLED_REPLICAS: [&str; 2] =
-    ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
-/// The rate of a `--throttle`, while that is set for all brokers. A Java broker hides the value of
-/// a config that it does not know.
-pub(super) const TEMPORARY_THROTTLE: &str = "replication.throttle.temporary";
 pub(super) const MIN_ISR: &str = "min.insync.replicas";
 
 /// A broker reserves memory for all configs of each resource in a request.

@@ -154,17 +154,28 @@ impl Open {
     }
 }
 
+/// Gives the operators' reassignments in progress this rate, or none. Returns whether the
+/// controller and all brokers know such rates; others ignore the request.
+pub(super) fn set_rate(broker: &mut Connection, rate: Option<i64>) -> Result<bool, Failure> {
+    let (timeout_ms, rate) = (TIMEOUT_MS, rate.unwrap_or(0));
+    let request = AlterPartitionReassignmentsRequest { timeout_ms, rate, ..Default::default() };
+    let response = broker.call(&request)?;
+    let what = || "reassignments cannot be changed".to_owned();
+    check(response.error_code, response.error_message, what).map(|()| response.applies_rate)
+}
+
 /// Starts reassignments, which is harmless to repeat. Returns the partitions that were deleted or
 /// have got another replication factor meanwhile.
 pub(super) fn start(
     broker: &mut Connection,
     moves: &[Move],
+    rate: Option<i64>,
 ) -> Result<Vec<(String, i32)>, Failure> {
     use ErrorCode::{InvalidReplicationFactor, UnknownTopicOrPartition};
     let keeps_factor = moves.iter().all(|one| one.from.len() == one.to.len())
         && broker.version::<AlterPartitionReassignmentsRequest>()? >= KEEPS_FACTOR_FROM;
     let tolerated = [UnknownTopicOrPartition, InvalidReplicationFactor];
-    alter(broker, moves, |one| Some(one.to.clone()), keeps_factor, &tolerated)
+    alter(broker, moves, |one| Some(one.to.clone()), (keeps_factor, rate), &tolerated)
 }
 
 /// Cancels reassignments. Returns the partitions whose reassignment had ended.
@@ -173,14 +184,20 @@ pub(super) fn cancel(
     moves: &[Move],
 ) -> Result<Vec<(String, i32)>, Failure> {
     use ErrorCode::{NoReassignmentInProgress, UnknownTopicOrPartition};
-    alter(broker, moves, |_| None, false, &[UnknownTopicOrPartition, NoReassignmentInProgress])
+    alter(
+        broker,
+        moves,
+        |_| None,
+        (false, None),
+        &[UnknownTopicOrPartition, NoReassignmentInProgress],
+    )
 }
 
 fn alter(
     broker: &mut Connection,
     moves: &[Move],
     target: fn(&Move) -> Option<Vec<i32>>,
-    keeps_factor: bool,
+    (keeps_factor, rate): (bool, Option<i64>),
     tolerated: &[ErrorCode],
 ) -> Result<Vec<(String, i32)>, Failure> {
     let partition = |one: &Move| ReassignablePartition {
@@ -196,6 +213,7 @@ fn alter(
             timeout_ms: TIMEOUT_MS,
             allow_replication_factor_change: !keeps_factor,
             topics: topics.collect(),
+            rate: rate.unwrap_or(-1),
         })?;
         let what = || "reassignments cannot be changed".to_owned();
         check(response.error_code, response.error_message, what)?;

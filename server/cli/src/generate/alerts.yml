@@ -117,13 +117,21 @@ groups:
           summary: '{{ $labels.instance }} has elected a leader that was not in sync'
           description: 'Acknowledged records may be lost. Its log names the partitions.'
 
+      - alert: CorelogQuorumAtRisk
+        expr: corelog_quorum_tolerated_failures == 0 and corelog_quorum_voters > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'No further voter of the quorum that {{ $labels.instance }} leads may fail'
+          description: 'Start the missing voter, or a new controller. See `corelog cluster status`.'
+
       - alert: CorelogControllerNotVoter
         expr: corelog_quorum_voter == 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: 'The controller on {{ $labels.instance }} is not a voter'
-          description: 'The quorum tolerates one failure less. Its log has the command to add it.'
+          description: 'Unless it is meant as a spare, add it with the command in its log.'
 
       - alert: CorelogBrokerSlow
         expr: max without (instance) (corelog_slow_brokers) > 0

@@ -19,6 +19,11 @@ pub(super) const FAMILIES: &[Family] = &[
     gauge("corelog_quorum_voters", &[])
         .help("Voters of the quorum; 0 until this node has joined one.")
         .of_node(|n, out| out.status(n, |c| c.voters.len())),
+    gauge("corelog_quorum_tolerated_failures", &[])
+        .help("How many more voters may fail. Only the active controller has this series.")
+        .of_node(|n, out| {
+            out.add_known(&[], n.controller.as_ref().and_then(|it| it.status.tolerated_failures))
+        }),
     counter("corelog_quorum_leader_changes_total", &[])
         .help("New leaders of the quorum that this node has seen.")
         .of_node(|n, out| out.status(n, |c| c.counters.leader_changes)),

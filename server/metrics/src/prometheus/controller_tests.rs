@@ -58,6 +58,7 @@ fn active() -> ControllerStatus {
         leader: Leader { epoch: LeaderEpoch(9), voter: Some(voter(1, 1)) },
         voters: [voter(1, 1), voter(2, 2), voter(3, 3)].into(),
         image: image(&[1, 2, 2, -1]),
+        tolerated_failures: Some(1),
         counters: ControllerCounters {
             leader_changes: 4,
             expired_sessions: 5,
@@ -112,6 +113,7 @@ fn an_active_controller_reports_its_quorum_and_cluster() {
         "corelog_slow_brokers 2",
         "corelog_sidelined_broker -1",
         "corelog_quorum_voters 3",
+        "corelog_quorum_tolerated_failures 1",
         "corelog_quorum_leader_changes_total 4",
         "{cause=\"session_expired\"} 5",
         "{cause=\"connection_refused\"} 6",

@@ -13,7 +13,7 @@ use openraft::EntryPayload;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 
 use super::input::{Generation, Input, Responder};
-use super::progress::{Offsets, controllers};
+use super::progress::{Offsets, controllers, roll};
 use super::proposer::Proposal;
 use super::shared::{Shared, View, log};
 use super::{changes, tasks};
@@ -272,6 +272,13 @@ impl<P: Platform> Driver<P> {
             Effect::TransferLeadership(candidates) => self.shared.spawn(async move {
                 changes::transfer(&shared, &candidates).await;
             }),
+            Effect::Plan(round) => {
+                self.spawn(async move { shared.platform.offload(move || round.run()).await });
+            }
+            Effect::CallRoll => {
+                let roll = roll(&shared, self.voters.as_deref().unwrap_or_default());
+                shared.client.send(Input::Event(Event::Roll(roll)));
+            }
             Effect::Notice(notice) => log(notice.severity(), &notice),
             Effect::Fail(why) => shared.fail(QuorumError::new(
                 format!("cannot replay the quorum's log: {why}"),

@@ -1,12 +1,14 @@
-//! Turns the members' progress from Raft indexes into offsets.
+//! The other controllers as a leader sees them, with their progress in offsets, not Raft indexes.
 
 use std::collections::VecDeque;
 
 use corelog_core::id::{Instant, Offset, Timestamp};
+use corelog_core::quorum::io::Roll;
 use corelog_core::quorum::request::ReplicaProgress;
 use corelog_core::quorum::voters::Voter;
 use corelog_core::record::BatchHeader;
 
+use super::changes::voter_ids;
 use super::receive::WAITING_MS;
 use super::shared::{Replication, Shared};
 use crate::platform::Platform;
@@ -88,4 +90,20 @@ pub(super) fn controllers<P: Platform>(shared: &Shared<P>) -> Vec<Voter> {
     let members = shared.replication();
     let waiting = waiting(shared, &members).into_iter().map(|(one, _)| one);
     members.iter().filter_map(|it| shared.member(it.id)).chain(waiting).collect()
+}
+
+/// The silent members, and the spares. No spare is named while the latest voters differ from those
+/// that the machine has, since an addition may be about to complete.
+pub(super) fn roll<P: Platform>(shared: &Shared<P>, voters: &[Voter]) -> Roll {
+    let (now, latest) = (shared.instant(), voter_ids(shared));
+    let silent = shared.replication().into_iter().filter(|member| !member.is_live);
+    let silent =
+        silent.map(|it| (it.id.0, it.acknowledged.map_or(u64::MAX, |at| now.ms_since(at))));
+    let is_settled =
+        latest.len() == voters.len() && voters.iter().all(|it| latest.contains(&it.id));
+    let fresh_ms = WAITING_MS + 2 * shared.timing.election_ms;
+    let volatile = shared.volatile();
+    let spares =
+        volatile.spares.values().filter(|(_, at)| is_settled && now.ms_since(*at) < fresh_ms);
+    Roll { silent: silent.collect(), spares: spares.map(|(spare, _)| spare.clone()).collect() }
 }

@@ -42,6 +42,12 @@ pub(super) async fn respond<P: Platform>(
         Err(fault) => Err(format!("it cannot read the request: {fault}")),
         Ok(Message::Status(asker)) => Ok(status(shared, asker)),
         Ok(Message::Raft(envelope, rpc)) => dispatch(shared, connection, envelope, rpc).await,
+        Ok(Message::Join(spare, false))
+            if changes::voter_ids(shared).iter().all(|id| id.node != spare.id.node) =>
+        {
+            note_spare(shared, spare);
+            Err("no voter has its node id".to_owned())
+        }
         Ok(Message::Join(voter, may_add)) => {
             let task = shared.clone();
             let joined = shared.detach(async move { changes::join(&task, voter, may_add).await });
@@ -94,6 +100,16 @@ fn note_asker<P: Platform>(shared: &Arc<Shared<P>>, asker: Voter) {
     volatile.waiting.retain(|node, (_, at)| *node != id.0.node && now.ms_since(*at) < WAITING_MS);
     if volatile.waiting.len() < MAX_WAITING {
         volatile.waiting.insert(id.0.node, (asker, now));
+    }
+}
+
+/// A controller that may not add itself has asked to join. That is an offer to the autopilot.
+fn note_spare<P: Platform>(shared: &Shared<P>, spare: Voter) {
+    let (now, mut volatile) = (shared.instant(), shared.volatile());
+    volatile.spares.insert(spare.id.node, (spare, now));
+    if volatile.spares.len() > MAX_WAITING {
+        let oldest = volatile.spares.iter().min_by_key(|(_, (_, at))| *at).map(|(node, _)| *node);
+        volatile.spares.retain(|node, _| Some(*node) != oldest);
     }
 }
 

@@ -3,9 +3,14 @@
 //! An operator's removal takes the node id out of the voters, whereas a lost disk leaves it there
 //! with the former directory id. The leader swaps the two identities in one change, so that
 //! difference survives every crash.
+//!
+//! A *spare* asks too, but only to replace a voter with its node id. There is none, so the leader
+//! refuses, and remembers the node for the autopilot. A former voter is no spare: an operator may
+//! have removed it on purpose.
 
 use std::sync::Arc;
 
+use corelog_core::metadata::image::Address;
 use corelog_core::quorum::forming::{FormingNotice, Vacancy, Verdict};
 use openraft::AsyncRuntime;
 
@@ -26,17 +31,25 @@ pub(super) fn consider<P: Platform>(shared: &Arc<Shared<P>>, verdict: &mut Verdi
         Vacancy::Replacement => shared.options.auto_join != Some(false),
         Vacancy::Addition => shared.options.auto_join == Some(true) && !shared.store.was_voter(),
     });
+    let is_spare = verdict.vacancy == Some(Vacancy::Addition)
+        && shared.options.auto_join.is_none()
+        && !shared.store.was_voter();
     let mut volatile = shared.volatile();
     volatile.rejoin.is_wanted = is_wanted;
-    if is_wanted != Some(true) {
+    if is_wanted == Some(true) {
+        verdict.notices.retain(|notice| !matches!(notice, FormingNotice::NotVoter(..)));
+    } else if !is_spare {
         return;
     }
-    verdict.notices.retain(|notice| !matches!(notice, FormingNotice::NotVoter(..)));
     if std::mem::replace(&mut volatile.rejoin.is_asking, true) {
         return;
     }
     let leader = verdict.leader.as_ref().and_then(|leader| leader.voter.as_ref());
     let leader = leader.expect("a vacancy has a leader").address_on(shared.listener()).clone();
+    if is_spare {
+        drop(volatile);
+        return shared.spawn(offer(shared.clone(), leader));
+    }
     let warning = *volatile.rejoin.next_warning.get_or_insert_with(|| {
         tracing::info!("asking the quorum's leader at {leader} to make {} a voter", shared.id());
         shared.instant().plus_ms(QUIET_MS)
@@ -61,6 +74,14 @@ pub(super) fn consider<P: Platform>(shared: &Arc<Shared<P>>, verdict: &mut Verdi
         P::Runtime::sleep(pause).await;
         task.volatile().rejoin.is_asking = false;
     });
+}
+
+async fn offer<P: Platform>(shared: Arc<Shared<P>>, leader: Address) {
+    let (own, pause) = (shared.own.clone(), millis(shared.timing.election_ms));
+    // The leader refuses in any case.
+    drop(ask_to_join(&*shared.platform, &leader, own, false, 4 * pause).await);
+    P::Runtime::sleep(pause).await;
+    shared.volatile().rejoin.is_asking = false;
 }
 
 /// The survey has ended, because a leader sends its log to this node.

@@ -106,6 +106,8 @@ pub(super) struct Volatile {
     pub(super) statuses: u64,
     /// The controllers that have asked lately, without being members.
     pub(super) waiting: BTreeMap<BrokerId, (Voter, Instant)>,
+    /// Those of them that have offered to take the place of a dead voter, and when they last did.
+    pub(super) spares: BTreeMap<BrokerId, (Voter, Instant)>,
     /// When each member last had all committed entries.
     pub(super) caught_up: BTreeMap<NodeId, Instant>,
     /// The members whose address is being verified, and those whose address was explained.

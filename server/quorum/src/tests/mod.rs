@@ -8,6 +8,7 @@ mod large_packets;
 mod messages;
 mod restarts;
 mod sole_voters;
+mod spares;
 mod voters;
 
 use corelog_core::metadata::image::Address;

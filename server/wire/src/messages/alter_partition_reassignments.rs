@@ -9,6 +9,9 @@ messages! {
         timeout_ms: i32 = 60_000,
         allow_replication_factor_change: bool [1..; strict] = true,
         topics: Vec<ReassignableTopic>,
+        // Corelog's: the bytes per second for the new replicas; 0 for no limit. Without topics, it
+        // applies to the operators' reassignments in progress.
+        10_400 => rate: i64 [0..] = -1,
     }
 
     /// Partitions of a topic.
@@ -30,6 +33,8 @@ messages! {
         error_code: ErrorCode,
         error_message: Option<Str>,
         responses: Vec<ReassignableTopicResponse>,
+        // Corelog's: the request's rate has arrived, and every registered broker applies it.
+        10_400 => applies_rate: bool [0..],
     }
 
     /// One topic's partitions.

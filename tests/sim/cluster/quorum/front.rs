@@ -163,6 +163,7 @@ impl Quorum {
             Request::Reassign(Reassignments {
                 targets: vec![(*id, replicas)],
                 may_change_factor: true,
+                rate: self.settings.move_rate,
             })
         };
         Some(match admin {

@@ -204,6 +204,8 @@ fn configure(state: &mut State, record: &ConfigRecord) -> Option<()> {
         (ConfigResource::Group, _) => return Some(()),
         // The checks see only what a sidelining does to partitions.
         (ConfigResource::Other(0), "corelog.slow") => return Some(()),
+        // The checks see only what a move does to its partition.
+        (ConfigResource::Other(0), name) if name.starts_with("corelog.move.") => return Some(()),
         (ConfigResource::Topic, name) => {
             &mut state.topics.values_mut().find(|topic| topic.name == name)?.configs
         }

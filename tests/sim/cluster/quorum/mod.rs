@@ -12,6 +12,7 @@ mod history;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use corelog_core::autopilot::history::Stance;
 use corelog_core::file::SnapshotId;
 use corelog_core::id::{self, Instant, LeaderEpoch, Now, Timestamp};
 use corelog_core::metadata::image::Address;
@@ -52,6 +53,8 @@ pub(super) struct Settings {
     pub(super) refusals: u64,
     /// One probe in so many has a random result; 0 is none.
     pub(super) lies: u64,
+    /// The throttle of the operator's reassignments.
+    pub(super) move_rate: Option<u64>,
 }
 
 /// Work for the rest of the cluster.
@@ -334,6 +337,12 @@ impl Quorum {
             }
             Effect::Snapshot(snapshot) => self.snapshot(env, node, &snapshot),
             Effect::ChangeVoters(change, _) => self.change_voters(env, node, change),
+            Effect::Plan(round) => {
+                let planned = Due::Event(node, start, round.run());
+                self.at(env.now + self.serial % 50 * 2_000, planned);
+            }
+            // The quorum simulator has the driver that knows silent voters and spares.
+            Effect::CallRoll => {}
             Effect::TransferLeadership(successors) => {
                 let to = self.rng.pick(&successors);
                 let to = self.nodes.iter().position(|other| other.voter.id == to);
@@ -345,6 +354,9 @@ impl Quorum {
                 self.output.push(match notice {
                     ControllerNotice::Contradiction(_) | ControllerNotice::BatchTooLarge(..) => {
                         Output::Broken(format!("K10: controller {node} has {notice}"))
+                    }
+                    ControllerNotice::Autopilot(line) if line.stance == Stance::Did => {
+                        Output::Reached(Path::AutopilotMove)
                     }
                     ControllerNotice::Broker(_, BrokerNotice::Dead(_)) => {
                         Output::Reached(Path::FencedByEvidence)

@@ -5,6 +5,7 @@
 //! - `configs`: the configs that the controller itself reads
 //! - `features`: the levels that all nodes support
 //! - `levels`: the level that Corelog's own features need
+//! - `throttle`: the throttle that a dead command has left
 //! - `tiering`: the brokers' commands for tiered storage
 
 mod adoption;
@@ -12,6 +13,7 @@ mod configs;
 mod features;
 mod levels;
 mod placement;
+mod throttle;
 mod tiering;
 
 #[cfg(test)]
@@ -29,6 +31,7 @@ pub use features::{controller_features, enable_elr};
 pub(crate) use features::{in_use, min_isr_record};
 pub use levels::{check_brokers, needed_level, raises_level};
 use placement::ClusterPlacer;
+pub(crate) use throttle::remove_temporary_throttle;
 
 /// Bytes of the largest batch that a Java broker reads from the metadata log.
 pub const MAX_BATCH_BYTES: usize = 8 << 20;

@@ -2,11 +2,13 @@
 //! leadership. It is active once its first decision is committed, so that no broker catches up
 //! without the controller's registration.
 
+mod autopilot;
 mod brokers;
 mod newcomers;
 mod requests;
 mod returns;
 mod slowness;
+mod spares;
 mod voters;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -19,7 +21,7 @@ use super::node::Context;
 use super::observers::Observers;
 use super::pipeline::Pipeline;
 use super::sessions::{Sessions, tick_ms};
-use super::tasks::{Task, Tasks, drain_interval_ms};
+use super::tasks::{Task, Tasks, drain_interval_ms, throttle_grace_ms};
 use crate::autopilot::history::History;
 use crate::autopilot::report::Reports;
 use crate::autopilot::slow::Judge;
@@ -34,7 +36,9 @@ use crate::quorum::notice::ControllerNotice;
 use crate::quorum::request::{ControllerError, Refused, ReplicaProgress, Request};
 use crate::quorum::{admin, control, partitions, records};
 use crate::settings::controller::ControllerSettings;
+use autopilot::Rounds;
 use newcomers::Newcomers;
+use spares::Spares;
 use voters::Change;
 
 /// Milliseconds between two notices of a condition that lasts.
@@ -80,6 +84,8 @@ pub(super) struct Leadership {
     judge: Judge,
     reports: Reports,
     history: History,
+    rounds: Rounds,
+    spares: Spares,
     observers: Observers,
     voter_change: Option<Change>,
     quiet_until: BTreeMap<Condition, Instant>,
@@ -108,6 +114,8 @@ impl Leadership {
             judge: Judge::new(cx.settings.slow_patience_ms),
             reports: Reports::default(),
             history: History::default(),
+            rounds: Rounds::default(),
+            spares: Spares::new(now),
             observers: Observers::default(),
             voter_change: None,
             quiet_until: BTreeMap::new(),
@@ -124,7 +132,7 @@ impl Leadership {
         leadership.active_at = leadership.pipeline.end();
         leadership.minimum_changed_at = leadership.active_at;
         leadership.start_sessions(predecessor, cx);
-        leadership.tasks.on_change(leadership.pipeline.image(), cx.settings, now);
+        leadership.tasks.on_begin(leadership.pipeline.image(), cx.settings, now);
         // A config that allows them may have been committed just before.
         leadership.tasks.schedule(Task::ElectUncleanly, now.plus_ms(cx.settings.session_ms));
         leadership
@@ -210,6 +218,7 @@ impl Leadership {
             return true;
         }
         self.observers.wake_all(cx);
+        self.publish_round(cx);
         if !std::mem::replace(&mut self.is_active, true) {
             cx.notice(ControllerNotice::Active(self.pipeline.epoch()));
             // The previous leader may have handed over to be removed, and would get the leadership
@@ -296,6 +305,17 @@ impl Leadership {
         }
     }
 
+    fn remove_throttle(&mut self, cx: &mut Context<'_>) {
+        match self.write(cx, admin::remove_temporary_throttle).flatten() {
+            Some(true) => cx.notice(ControllerNotice::ThrottleRemoved),
+            Some(false) => {
+                let at = cx.now.instant.plus_ms(throttle_grace_ms(self.pipeline.image()));
+                self.tasks.schedule(Task::RemoveThrottle, at);
+            }
+            None => {}
+        }
+    }
+
     fn run(&mut self, task: Task, cx: &mut Context<'_>) {
         let has_more = match task {
             Task::Drain => self.write(cx, |draft| partitions::balance_leaders(draft, false)),
@@ -307,6 +327,10 @@ impl Leadership {
                 self.write(cx, |draft| admin::remove_expired_tokens(draft, now))
             }
             Task::AddDecoyKey => self.write(cx, admin::add_decoy_key).map(|()| false),
+            Task::CompleteMoves => self.write(cx, partitions::complete_moves),
+            Task::RemoveThrottle => return self.remove_throttle(cx),
+            Task::Plan => return self.begin_round(cx),
+            Task::CallRoll => return self.call_roll(cx),
             Task::CompareLogs => return self.compare_logs(cx),
             Task::HandOver => return self.hand_over(cx),
         };

@@ -38,6 +38,8 @@ pub(super) struct Node {
     pub(super) shrinks: Shrinks,
     /// Whether an [`Effect::ChangeVoters`] is in flight.
     pub(super) is_changing_voters: bool,
+    /// The number of the last [`Effect::Plan`]. A leadership can recur in one epoch.
+    pub(super) rounds: u64,
     pub(super) counters: ControllerCounters,
     pub(super) has_failed: bool,
 }
@@ -64,6 +66,7 @@ impl Node {
             probes: Probes::default(),
             shrinks: Shrinks::default(),
             is_changing_voters: false,
+            rounds: 0,
             counters: ControllerCounters::default(),
             leaderless_since: None,
             has_failed: false,

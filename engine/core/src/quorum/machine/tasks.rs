@@ -3,11 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::autopilot::settings::{self as autopilot, Settings};
 use crate::id::Instant;
 use crate::metadata::record::BrokerId;
 use crate::metadata::{Image, Record};
 use crate::quorum::partitions::avoided_nodes;
-use crate::settings::controller::{ControllerSettings, UNCLEAN_ELECTION};
+use crate::settings::controller::{ControllerSettings, MIN_ISR, UNCLEAN_ELECTION};
+use crate::settings::throttle::{TEMPORARY_THROTTLE, THROTTLED_REPLICAS};
 
 /// A periodic task of the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,6 +30,14 @@ pub(super) enum Task {
     RemoveTokens,
     /// Stores the secret for the salts of unknown SCRAM users.
     AddDecoyKey,
+    /// Completes the reassignments that a lower `min.insync.replicas` allows.
+    CompleteMoves,
+    /// Removes the throttle of a dead command.
+    RemoveThrottle,
+    /// Begins a round of the autopilot.
+    Plan,
+    /// Looks for silent voters, and for spares.
+    CallRoll,
 }
 
 /// The tasks that are due at some time.
@@ -42,6 +52,12 @@ pub(super) struct Tasks {
 /// Milliseconds between two runs of a task about drained nodes: a second by default.
 pub(super) fn drain_interval_ms(settings: &ControllerSettings) -> u64 {
     (settings.short_session_ms / 3).clamp(1, 1_000)
+}
+
+/// Milliseconds for which a command's throttle stays unused before it is removed: the command sets
+/// it just before its reassignments.
+pub(super) fn throttle_grace_ms(image: &Image) -> u64 {
+    (2 * Settings::of(image).interval_ms).max(10_000)
 }
 
 impl Tasks {
@@ -80,12 +96,44 @@ impl Tasks {
                 }
                 Record::ProducerIds { .. } | Record::ClientQuota(_) => {}
                 Record::Other(other) if other.name() == "no_op" => {}
+                Record::Config(config) => {
+                    self.on_config(&config.name, image, settings, now);
+                    has_changes = true;
+                }
                 _ => has_changes = true,
             }
         }
         if has_changes {
             self.on_change(image, settings, now);
         }
+    }
+
+    fn on_config(
+        &mut self,
+        name: &str,
+        image: &Image,
+        settings: &ControllerSettings,
+        now: Instant,
+    ) {
+        if name == MIN_ISR {
+            self.schedule(Task::CompleteMoves, now.plus_ms(drain_interval_ms(settings)));
+        } else if name == TEMPORARY_THROTTLE || THROTTLED_REPLICAS.contains(&name) {
+            self.due.insert(Task::RemoveThrottle, now.plus_ms(throttle_grace_ms(image)));
+        } else if autopilot::CONFIGS.contains(&name) {
+            self.schedule(Task::Plan, now);
+            self.schedule(Task::CallRoll, now);
+        }
+    }
+
+    /// A leadership begins. Its predecessor may have left work for each of these tasks.
+    pub(super) fn on_begin(&mut self, image: &Image, settings: &ControllerSettings, now: Instant) {
+        // By then every broker that runs has found this leader.
+        let soon = now.plus_ms(Settings::of(image).interval_ms.min(settings.short_session_ms));
+        for task in [Task::Plan, Task::CallRoll, Task::CompleteMoves] {
+            self.schedule(task, soon);
+        }
+        self.schedule(Task::RemoveThrottle, now.plus_ms(throttle_grace_ms(image)));
+        self.on_change(image, settings, now);
     }
 
     /// The brokers' reports have changed, which may also allow a preferred election again.

@@ -8,7 +8,8 @@
 //! - `shrinks`: the eligible replicas that have lately left a live ISR
 //! - `planner`: the builder's inputs from the image, and the rules that Kafka does not have
 //! - `writer`: writes changes into the draft, and counts and logs them
-//! - `comparison`, `departure`, `elections`, `handover`, `isr`, `reassignment`: the operations
+//! - `comparison`, `departure`, `elections`, `handover`, `isr`, `reassignment`, `moves`: the
+//!   operations
 
 mod brokers;
 pub mod builder;
@@ -17,6 +18,7 @@ mod departure;
 mod elections;
 mod handover;
 mod isr;
+mod moves;
 mod planner;
 mod reassignment;
 mod shrinks;
@@ -33,8 +35,9 @@ pub use departure::{
 pub use elections::{balance_leaders, elect, elect_for_leaderless, elect_uncleanly};
 pub use handover::hand_over_unfit;
 pub use isr::{alter_isr, assign_directory, changes_minimum, refuse_isr, relies_on_minimum};
+pub use moves::begin_move;
 pub use planner::has_elr;
-pub use reassignment::reassign;
+pub use reassignment::{complete_moves, has_reassignments, reassign, throttle_moves};
 pub use shrinks::Shrinks;
 
 /// The feature of eligible leader replicas (KIP-966).

@@ -8,6 +8,7 @@
 //! - A sole replica can always be elected.
 //! - The ELR holds only replicas, and under a leader none that waits for its rebuild.
 //! - An election that gives the ISR its minimum empties the ELR.
+//! - A reassignment completes only once the ISR that remains has its minimum.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use std::sync::Arc;
 use crate::id::{PartitionIndex, TopicPartition};
 use crate::io::peer::PeerError;
 use crate::metadata::image::{Configs, PartitionState, RegisteredBroker};
-use crate::metadata::record::BrokerId;
+use crate::metadata::record::{BrokerId, ReplicaChange};
 use crate::metadata::replica_defaults;
 use crate::metadata::{Image, Topic};
 use crate::placement::{MIGRATING, offline_id};
@@ -71,6 +72,10 @@ impl<'a> Partition<'a> {
 
     pub(super) fn id(&self) -> TopicPartition {
         TopicPartition { topic: self.topic.id, index: self.index }
+    }
+
+    pub(super) fn is_reassigning(&self) -> bool {
+        !self.state.adding.is_empty() || !self.state.removing.is_empty()
     }
 
     pub(super) fn is_offline(&self) -> bool {
@@ -193,6 +198,9 @@ impl<'a> Planner<'a> {
     ) -> Option<Plan> {
         let Partition { topic, index, state } = *partition;
         let target = Target { election: self.adjusted_election(partition, &target), ..target };
+        // The builder completes no reassignment that it does not see.
+        let held = self.lacks_minimum(partition, &target).then_some(target);
+        let target = held.map_or(target, |_| Target { removing: &[], adding: &[], ..target });
         let directories = topic.replicas(index).map(|(_, id)| id.unwrap_or(MIGRATING));
         let directories = Vec::from_iter(directories);
         let is_acceptable = |id: BrokerId| {
@@ -229,12 +237,26 @@ impl<'a> Planner<'a> {
                 }
             }
         }
+        if let Some(held) = &held {
+            keep_reassigning(&mut built, &state, held);
+        }
         drop_removed_from_elr(&mut built, &state);
         empty_elr_at_minimum(&mut built, &state, builder.min_isr);
         self.drop_offline_from_elr(&mut built, partition);
         let unclean = built.change.leader.filter(|_| built.leadership.is_unclean());
         let unclean = unclean.map(|leader| (topic.name.clone(), leader));
         (!built.is_empty()).then_some(Plan { built, previous_leader: state.leader, unclean })
+    }
+
+    /// Whether the ISR would be below its minimum without the replicas that are being removed.
+    fn lacks_minimum(&self, partition: &Partition<'_>, target: &Target<'_>) -> bool {
+        if target.removing.is_empty() {
+            return false;
+        }
+        let replicas = &without(target.replicas, target.removing);
+        let state = PartitionState { replicas, removing: &[], adding: &[], ..partition.state };
+        without(target.isr, target.removing).len()
+            < self.min_isr(&Partition { state, ..*partition })
     }
 
     /// An offline replica is rebuilt only outside the ELR, and the ISR may need that replica to
@@ -307,6 +329,14 @@ impl<'a> Planner<'a> {
     fn config<'t>(&'t self, topic: &'t Topic, name: &str) -> Option<&'t str> {
         topic.configs.get(name).or_else(|| self.cluster_defaults.get(name)).map(|text| text.trim())
     }
+}
+
+/// Gives a change the lists of a reassignment that was hidden from the builder.
+fn keep_reassigning(built: &mut Built, state: &PartitionState<'_>, target: &Target<'_>) {
+    let [_, _, removing, adding, ..] = &mut built.change.replicas.get_or_insert_default().lists;
+    *removing = (state.removing != target.removing).then(|| target.removing.to_vec());
+    *adding = (state.adding != target.adding).then(|| target.adding.to_vec());
+    built.change.replicas.take_if(|change| **change == ReplicaChange::default());
 }
 
 /// A removed replica deletes its log. Kafka leaves it in the ELR, where it blocks the election of

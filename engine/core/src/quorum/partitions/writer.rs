@@ -10,7 +10,12 @@ use crate::tiered;
 /// The unclean elections of one decision that get a line each.
 pub(super) const LOGGED_UNCLEAN_ELECTIONS: u64 = if cfg!(test) { 2 } else { 20 };
 
-pub(super) fn write(draft: &mut Draft<'_>, mut plan: Plan) {
+pub(super) fn write(draft: &mut Draft<'_>, plan: Plan) {
+    write_after(draft, None, plan);
+}
+
+/// The same in one batch with a record that precedes the change.
+pub(super) fn write_after(draft: &mut Draft<'_>, first: Option<Record>, mut plan: Plan) {
     if let Some((topic, leader)) = plan.unclean {
         holds::mark(draft.image(), &mut plan.built.change);
         // During a restore the store has all records of a tiered partition, so none is at risk.
@@ -19,7 +24,7 @@ pub(super) fn write(draft: &mut Draft<'_>, mut plan: Plan) {
             report(draft, PartitionNotice::UncleanElection { topic, index: change.index, leader });
         }
     }
-    draft.write(Record::PartitionChange(plan.built.change));
+    draft.write_together(first.into_iter().chain([Record::PartitionChange(plan.built.change)]));
 }
 
 fn report(draft: &mut Draft<'_>, unclean: PartitionNotice) {
@@ -48,13 +53,17 @@ pub(super) struct Summary {
 
 impl Summary {
     pub(super) fn write(&mut self, draft: &mut Draft<'_>, plan: Plan) {
+        self.write_after(draft, None, plan);
+    }
+
+    pub(super) fn write_after(&mut self, draft: &mut Draft<'_>, first: Option<Record>, plan: Plan) {
         self.partitions += 1;
         match plan.built.change.leader.filter(|leader| *leader != plan.previous_leader) {
             Some(BrokerId::NONE) => self.offline += 1,
             Some(_) => self.elected += 1,
             None => {}
         }
-        write(draft, plan);
+        write_after(draft, first, plan);
     }
 
     pub(super) fn log(self, draft: &mut Draft<'_>, cause: ChangeCause) {

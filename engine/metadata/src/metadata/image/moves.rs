@@ -3,6 +3,7 @@
 //! It is stored as a config of Kafka's unknown resource type, which Java brokers and earlier
 //! releases ignore. The resource is named after the topic's id, and the config after the partition.
 
+use std::cmp::{Ordering, Reverse};
 use std::sync::Arc;
 
 use crate::id::{PartitionIndex, Timestamp, TopicId, TopicPartition};
@@ -57,8 +58,8 @@ pub struct LastMove {
     pub reason: Reason,
     /// When it began, by the clock of the active controller.
     pub at: Timestamp,
-    /// The bytes per second that a broker sends, or receives, for all throttled moves together. It
-    /// applies only while the move is in progress.
+    /// An operator's throttle, which applies only while the move is in progress. All throttled
+    /// moves share [one rate](Image::move_rate).
     pub rate: Option<u64>,
     /// The replicas before it.
     pub before: Vec<BrokerId>,
@@ -93,9 +94,13 @@ impl LastMove {
     }
 }
 
-/// By partition.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Moves(Sorted<(TopicPartition, Arc<LastMove>)>);
+pub(super) struct Moves {
+    /// By partition.
+    all: Sorted<(TopicPartition, Arc<LastMove>)>,
+    /// Those with a rate, the latest first.
+    throttled: Sorted<(Reverse<Timestamp>, TopicPartition)>,
+}
 
 impl Moves {
     /// Returns whether the record is about a move.
@@ -107,19 +112,32 @@ impl Moves {
             return false;
         };
         let partition = TopicPartition { topic, index: PartitionIndex(index) };
-        self.0.remove(|(other, _)| other.cmp(&partition));
+        self.remove(|other| other.cmp(&partition));
         if let Some(last) = record.value.as_deref().and_then(LastMove::parse) {
-            self.0.insert((partition, Arc::new(last)), |(other, _)| other.cmp(&partition));
+            if last.rate.is_some() {
+                let key = (Reverse(last.at), partition);
+                self.throttled.insert(key, |other| other.cmp(&key));
+            }
+            self.all.insert((partition, Arc::new(last)), |(other, _)| other.cmp(&partition));
         }
         true
     }
 
     pub(super) fn remove_topic(&mut self, topic: TopicId) {
-        while self.0.remove(|(other, _)| other.topic.cmp(&topic)).is_some() {}
+        while self.remove(|other| other.topic.cmp(&topic)) {}
+    }
+
+    /// Removes one move. Returns whether there was any.
+    fn remove(&mut self, order: impl Fn(&TopicPartition) -> Ordering) -> bool {
+        let removed = self.all.remove(|(other, _)| order(other));
+        if let Some((partition, last)) = &removed {
+            self.throttled.remove(|other| other.cmp(&(Reverse(last.at), *partition)));
+        }
+        removed.is_some()
     }
 
     pub(super) fn records(&self) -> impl Iterator<Item = Record> {
-        self.0.iter().map(|(partition, last)| last.record(*partition))
+        self.all.iter().map(|(partition, last)| last.record(*partition))
     }
 }
 
@@ -127,13 +145,33 @@ impl Image {
     /// A partition's last move, if one of Corelog's controllers has recorded any.
     #[must_use]
     pub fn last_move(&self, partition: TopicPartition) -> Option<&LastMove> {
-        self.moves.0.get(|(other, _)| other.cmp(&partition)).map(|(_, last)| &**last)
+        self.moves.all.get(|(other, _)| other.cmp(&partition)).map(|(_, last)| &**last)
+    }
+
+    /// The move in progress that adds this replica. A controller that records no moves may have
+    /// begun another since the last one was recorded, and that has none.
+    #[must_use]
+    pub fn move_to(&self, partition: TopicPartition, broker: BrokerId) -> Option<&LastMove> {
+        let state = self.partition(partition).filter(|state| state.adding.contains(&broker))?;
+        let is_old = |id: &BrokerId| state.replicas.contains(id) && !state.adding.contains(id);
+        self.last_move(partition).filter(|last| {
+            last.before.len() + state.adding.len() == state.replicas.len()
+                && last.before.iter().all(is_old)
+        })
+    }
+
+    /// The bytes per second that a broker sends, or receives, for all throttled moves together, and
+    /// since when. It is the rate of the latest of them.
+    #[must_use]
+    pub fn move_rate(&self) -> Option<(u64, Timestamp)> {
+        let (Reverse(at), partition) = self.moves.throttled.iter().next()?;
+        Some((self.last_move(*partition)?.rate?, *at))
     }
 
     /// The last moves of all partitions. The snapshot of an earlier release can have those of
     /// deleted topics too, and they are left out.
     pub fn last_moves(&self) -> impl Iterator<Item = (TopicPartition, &LastMove)> {
-        let all = self.moves.0.iter().map(|(partition, last)| (*partition, &**last));
+        let all = self.moves.all.iter().map(|(partition, last)| (*partition, &**last));
         all.filter(|(partition, _)| self.has(*partition))
     }
 }

@@ -168,10 +168,12 @@ fn a_killed_balance_resumes_and_leaves_only_the_operators_throttle() {
     let crawling = Background::start(&one, &format!("cluster balance {CRAWL}"));
     finding(&one, "reassigning");
     drop(crawling);
-    assert_eq!(throttles(&one).len(), 5);
+    assert_eq!(throttles(&one), operators);
     let cancelled = result(&one, "cluster balance --cancel");
     assert!(cancelled["cancelled"][0].is_object(), "{cancelled}");
-    status_when(&one, |_| throttles(&one) == operators);
+    status_when(&one, |status| {
+        !column(&status["findings"], "kind").contains(&"reassigning".into())
+    });
 
     let crawling = Background::start(&one, &format!("cluster balance {CRAWL}"));
     finding(&one, "reassigning");
@@ -204,7 +206,6 @@ fn a_balance_outlasts_its_broker_the_controller_and_a_stall() {
     let faster =
         ["leader", "follower"].map(|side| format!("{side}.replication.throttled.rate=10MiB"));
     printed(ask(&four, &format!("config set broker all {}", faster.join(" "))));
-    balance.says("was changed for all brokers, and stays");
     balance.succeeds();
     has_replicas(&four, &[6, 6, 6, 6]);
     let left = throttles(&four);
@@ -256,16 +257,21 @@ fn a_running_voter_is_decommissioned_in_several_runs() {
     drop(crawling);
 
     assert_eq!(result(&one, "cluster decommission 3 --no-wait")["state"], "awaiting_stop");
-    let status = has_replicas(&three, &[4, 4, 0, 4]);
+    let lacks_only_a_voter = |status: &Value, replicas: &[u32]| {
+        let faults = column(&status["findings"], "is_fault").into_iter().filter(|it| *it == true);
+        (faults.count(), &status["findings"][0]["kind"]) == (1, &"two_voters".into())
+            && column(&status["nodes"], "replicas") == replicas
+    };
+    let status = status_when(&three, |status| lacks_only_a_voter(status, &[4, 4, 0, 4]));
     assert_eq!(column(&status["quorum"]["voters"], "id"), [1, 2]);
     let mut last = Background::start(&three, "cluster decommission 3");
     last.says("stop node 3 now");
     three.terminate();
     last.succeeds();
 
-    let status = has_replicas(&one, &[4, 4, 4]);
+    let status = status_when(&one, |status| lacks_only_a_voter(status, &[4, 4, 4]));
     assert_eq!(column(&status["nodes"], "id"), [1, 2, 4]);
-    status_when(&one, |status| column(&status["findings"], "kind") == ["even_voters"]);
+    status_when(&one, |status| column(&status["findings"], "kind") == ["two_voters"]);
     assert_eq!(result(&one, "cluster decommission 3")["state"], "unknown");
     assert_eq!(records(&one), before);
 }

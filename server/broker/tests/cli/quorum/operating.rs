@@ -218,7 +218,7 @@ fn the_leader_is_removed_and_added_through_another_controller() {
         assert_eq!(change(&format!("cluster remove-voter {id}")), expected);
     }
     let add = format!("cluster add-voter {id} --address {}", cluster.controller(id));
-    let expected = ["not_a_voter", "even_voters"];
+    let expected = ["two_voters", "not_a_voter"];
     let status = status_when(&one, |status| column(&status["findings"], "kind") == expected);
     assert!(status.to_string().contains(&add), "{status}");
     let to_broker = format!("cluster add-voter {id} --address {}", one.address());

@@ -58,7 +58,9 @@ impl<'a> Mover<'a> {
             progress::note(format_args!("waiting for {count} in progress"));
         }
         self.throttle.cover(self.cluster, &self.in_flight)?;
-        self.cluster.persisting(|cluster| reassignments::start(cluster.any()?, retargeted))?;
+        let rate = self.throttle.rate();
+        self.cluster
+            .persisting(|cluster| reassignments::start(cluster.any()?, retargeted, rate))?;
         self.run(VecDeque::new()).map(drop)
     }
 
@@ -117,9 +119,9 @@ impl<'a> Mover<'a> {
         self.in_flight.extend(batch);
         // Brokers apply the metadata log in order, so no copy starts unthrottled.
         self.throttle.cover(self.cluster, &self.in_flight)?;
-        let batch = &self.in_flight[old..];
+        let (batch, rate) = (&self.in_flight[old..], self.throttle.rate());
         let refused =
-            self.cluster.persisting(|cluster| reassignments::start(cluster.any()?, batch))?;
+            self.cluster.persisting(|cluster| reassignments::start(cluster.any()?, batch, rate))?;
         self.in_flight.retain(|one| {
             !refused.iter().any(|(topic, index)| (topic, *index) == (&one.topic, one.partition))
         });

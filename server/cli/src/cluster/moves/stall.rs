@@ -76,8 +76,11 @@ fn obstacle(one: &Move, partition: &Partition, live: &[i32]) -> Option<String> {
     if partition.leader.is_none() {
         return Some("there is no leader to copy from: start a broker that has the records".into());
     }
-    // A lower replication factor waits for all replicas that stay, any other move for the new ones.
-    let is_awaited = |id: &&i32| one.to.len() < one.from.len() || !one.from.contains(id);
+    // A lower replication factor waits for all replicas that stay. Any other move waits for the new
+    // ones, and after that only for an ISR of `min.insync.replicas`.
+    let is_copied = one.adding().all(|id| partition.in_sync.contains(&id));
+    let awaits_all = one.to.len() < one.from.len() || is_copied;
+    let is_awaited = |id: &&i32| awaits_all || !one.from.contains(id);
     let mut missing = one.to.iter().filter(is_awaited).filter(|id| !partition.in_sync.contains(id));
     missing.find_map(|id| match live.contains(id) {
         false => Some(format!("broker {id} is fenced: start it, {OR_CANCEL}")),
@@ -146,9 +149,10 @@ mod tests {
             (&[1, 2, 4], Some(1), &[1, 2, 3], &[4], Some("broker 4 is fenced")),
             (&[1, 2, 4], Some(1), &[1, 4], &[4], Some("a directory of broker 4")),
             (&[1, 2], Some(1), &[1], &[], Some("broker 2 is fenced")),
+            (&[1, 2, 5], Some(1), &[1, 5], &[], Some("broker 2 is fenced")),
         ] {
             let one = Move { from: vec![1, 2, 3], to: to.to_vec(), ..Move::default() };
-            let (in_sync, offline) = (vec![1], offline.to_vec());
+            let (in_sync, offline) = (vec![1, 5], offline.to_vec());
             let partition = Partition { leader, in_sync, offline, ..Partition::default() };
             match (obstacle(&one, &partition, live), expected) {
                 (Some(found), Some(start)) => assert!(found.starts_with(start), "{found}"),

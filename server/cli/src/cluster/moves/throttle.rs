@@ -1,4 +1,6 @@
-//! Throttles new replicas with Kafka's four configs (KIP-73), and removes only its own values.
+//! Throttles new replicas. Where the controller and all brokers know that, the rate is a part of
+//! each reassignment, and ends with it. Elsewhere this uses Kafka's four configs (KIP-73), and
+//! removes only its own values.
 //!
 //! The rates are defaults of all brokers, so they can be removed while a broker is down. A third
 //! default records our rate. In a topic's lists, our entries stand between two that name no
@@ -6,18 +8,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use corelog_core::settings::throttle::{BEGIN, END, unmarked};
+
 use crate::client::Cluster;
 use crate::cluster::configs::{
     self, Change, Configs, Kind, Operation, TEMPORARY_THROTTLE, THROTTLED_RATES, THROTTLED_REPLICAS,
 };
-use crate::cluster::reassignments::Move;
+use crate::cluster::reassignments::{self, Move};
 use crate::cluster::survey::Survey;
 use crate::cluster::{ids, nodes};
 use crate::failure::Failure;
 use crate::progress;
-
-const BEGIN: &str = "2147483647:0";
-const END: &str = "2147483647:1";
 
 /// So many entries of one list stay within the 32,767 bytes of a config.
 pub(super) const MOST_ENTRIES: usize = 1_500;
@@ -119,10 +120,25 @@ impl Throttle {
         }
     }
 
-    /// Throttles exactly these moves. Without a rate it removes the throttle of an earlier run.
+    /// The rate that goes with each new reassignment.
+    pub(super) fn rate(&self) -> Option<i64> {
+        self.rate
+    }
+
+    /// Throttles these moves. Without a rate it removes the throttle of an earlier run. It asks the
+    /// controller each time, since that may change during an upgrade.
     pub(super) fn cover(&mut self, cluster: &mut Cluster, moves: &[Move]) -> Result<(), Failure> {
-        let Some(rate) = self.rate else { return self.remove(cluster) };
         let wanted = lists(moves);
+        let is_applied = !wanted.is_empty()
+            && cluster.persisting(|cluster| reassignments::set_rate(cluster.any()?, self.rate))?;
+        let Some(rate) = self.rate.filter(|_| !is_applied) else { return self.remove(cluster) };
+        if matches!(self.rates, Rates::Ours(_)) && !wanted.is_empty() {
+            // Corelog's controller removes them if it finds no reassignment between two batches.
+            let current = cluster.persisting(|cluster| nodes::defaults(cluster.any()?))?;
+            if !THROTTLED_RATES.iter().any(|name| current.has(name)) {
+                self.rates = Rates::Leftover;
+            }
+        }
         if !wanted.is_empty() && matches!(self.rates, Rates::Unset | Rates::Leftover) {
             set_rates(cluster, rate)?;
             self.rates = Rates::Ours(rate);
@@ -221,14 +237,7 @@ fn changes(current: &Configs, ours: Option<&Lists>) -> Vec<Change> {
 }
 
 fn merged<'a>(current: impl Iterator<Item = &'a str>, ours: &[String]) -> String {
-    let (mut entries, mut is_ours) = (Vec::new(), false);
-    for entry in current {
-        match entry {
-            BEGIN | END => is_ours = entry == BEGIN,
-            _ if is_ours => {}
-            _ => entries.push(entry),
-        }
-    }
+    let entries = unmarked(current);
     // `*` covers every replica, and must stand alone.
     let is_missing = |entry: &&str| entries != ["*"] && !entries.contains(entry);
     let missing: Vec<&str> = ours.iter().map(String::as_str).filter(is_missing).collect();

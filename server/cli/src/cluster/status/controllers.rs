@@ -26,13 +26,23 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
         findings.push(no_majority(survey, format!("its leader hears {heard} of {count} voters")));
     }
     findings.extend(quorum.voters.iter().filter_map(|voter| {
-        let found = of_voter(survey, quorum, voter)?;
+        let mut found = of_voter(survey, quorum, voter)?;
+        if voter.state == State::Silent && heard == majority(count) {
+            found.problem += "; no further voter may fail";
+        }
         Some(Finding { remedy: disks::remedy(survey, [voter.id]).unwrap_or(found.remedy), ..found })
     }));
     if !survey.is_single_node() {
         findings.extend(non_voters(survey, quorum));
     }
-    if count.is_multiple_of(2) {
+    if count == 2 {
+        findings.push(Finding::fault(
+            "two_voters",
+            "the quorum has two voters and needs both, so no further voter may fail".to_owned(),
+            "add a third with `corelog cluster add-voter`; with `remove-voter`, the quorum would \
+             at least depend on only one",
+        ));
+    } else if count.is_multiple_of(2) {
         findings.push(Finding::note(
             "even_voters",
             format!("{count} voters survive no more failures than {}", count.saturating_sub(1)),

@@ -132,6 +132,19 @@ fn faults_of_brokers_and_partitions_have_remedies() {
 }
 
 #[test]
+fn a_quorum_that_needs_all_its_running_voters_is_not_healthy() {
+    fn two_voters(survey: &mut Survey) {
+        survey.quorum_mut().voters.pop();
+        survey.add_broker(3, "broker");
+    }
+    let cases: [Case; 2] = [
+        (two_voters, "two_voters", "no further voter may fail"),
+        (|s| silence(s, Err("down".to_owned())), "voter_silent", "no further voter may fail"),
+    ];
+    check(&cases, true);
+}
+
+#[test]
 fn notes_leave_a_cluster_healthy() {
     fn reassigning(survey: &mut Survey) {
         survey.add_broker(4, "broker");
@@ -139,9 +152,8 @@ fn notes_leave_a_cluster_healthy() {
         let (topic, from, to) = ("t".to_owned(), vec![1, 2, 3], vec![1, 2, 4]);
         survey.reassignments = Some(Open(vec![Move { topic, from, to, ..Move::default() }]));
     }
-    fn two_voters(survey: &mut Survey) {
-        survey.quorum_mut().voters.pop();
-        survey.add_broker(3, "broker");
+    fn four_voters(survey: &mut Survey) {
+        survey.quorum_mut().voters.push(Replica { id: 7, ..Replica::default() });
     }
     fn grown(survey: &mut Survey) {
         survey.add_topic("__i", &[&[1]]);
@@ -161,7 +173,7 @@ fn notes_leave_a_cluster_healthy() {
         (|s| s.set_defaults(&[("drained.nodes", "2")]), "drained", "up, drained"),
         (|s| s.add_broker(4, "broker,controller"), "not_a_voter", "add-voter 4 --address c4:1"),
         (observer, "not_a_voter", "add-voter 7 --address HOST:PORT"),
-        (two_voters, "even_voters", "2 voters survive no more failures than 1"),
+        (four_voters, "even_voters", "4 voters survive no more failures than 3"),
         (grown, "internal_topic_factor", "__i --replication-factor 3 --config min.insync"),
         (reassigning, "reassigning", "1 partition (t-0) being reassigned"),
         (|s| s.set_defaults(&[(TEMPORARY_THROTTLE, "1")]), "leftover_throttle", "--cancel"),

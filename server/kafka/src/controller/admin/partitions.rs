@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use corelog_core::autopilot::settings::is_supported_by;
 use corelog_core::id::{PartitionIndex, TopicPartition};
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::{Image, Topic};
@@ -88,6 +89,12 @@ impl ControllerHandler for AlterPartitionReassignmentsRequest {
         call: &ControllerCall,
     ) -> Result<AlterPartitionReassignmentsResponse, ApiError> {
         let (image, mut targets) = (call.image().await?, Vec::new());
+        let rate = u64::try_from(self.rate).ok().filter(|rate| *rate > 0);
+        let applies_rate = self.rate >= 0 && image.brokers().all(is_supported_by);
+        if self.rate >= 0 && self.topics.is_empty() {
+            call.ask(Request::ThrottleMoves(rate)).await?;
+            return Ok(AlterPartitionReassignmentsResponse { applies_rate, ..Default::default() });
+        }
         for topic in &self.topics {
             yield_now().await;
             targets.extend(topic.partitions.iter().filter_map(|wanted| {
@@ -97,7 +104,7 @@ impl ControllerHandler for AlterPartitionReassignmentsRequest {
             }));
         }
         let may_change_factor = self.allow_replication_factor_change;
-        let request = Request::Reassign(Reassignments { targets, may_change_factor });
+        let request = Request::Reassign(Reassignments { targets, may_change_factor, rate });
         let mut errors = match call.ask(request).await? {
             Response::Reassign(results) => {
                 let mut refusals = results.iter().filter_map(|result| result.as_ref().err());
@@ -125,6 +132,7 @@ impl ControllerHandler for AlterPartitionReassignmentsRequest {
         Ok(AlterPartitionReassignmentsResponse {
             allow_replication_factor_change: may_change_factor,
             responses,
+            applies_rate,
             ..Default::default()
         })
     }

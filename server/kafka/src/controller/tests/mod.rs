@@ -117,6 +117,7 @@ fn status() -> ControllerStatus {
         leader: leader(),
         voters: [voter(1), voter(2)].into(),
         image: image(),
+        tolerated_failures: None,
         counters: Default::default(),
     }
 }

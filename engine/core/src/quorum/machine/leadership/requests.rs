@@ -3,7 +3,7 @@
 use super::{Condition, Leadership, Queued};
 use crate::autopilot::room::Rooms;
 use crate::autopilot::settings::Settings;
-use crate::id::{BrokerEpoch, CallId, ProducerId};
+use crate::id::{BrokerEpoch, CallId, ProducerId, Timestamp};
 use crate::io::peer::{IsrChange, PeerError};
 use crate::metadata::Record;
 use crate::metadata::command::Command;
@@ -81,6 +81,8 @@ impl Leadership {
                 self.comparisons.add_findings(findings, now);
                 findings.add_all(self.judge.findings(self.pipeline.image()).into_iter());
                 self.sessions.add_findings(findings, self.pipeline.image(), now);
+                let autopilots = self.rounds.findings.iter().chain(&self.spares.finding);
+                autopilots.for_each(|finding| findings.add(finding.clone()));
                 return cx.respond(call, Ok(Response::DescribeQuorum(description)));
             }
             Request::ChangeVoters(change, timeout_ms) => {
@@ -101,7 +103,10 @@ impl Leadership {
             Request::Admin(command) => self.admin(&command, &[], cx),
             Request::AdminWithFeatures(command, reports) => self.admin(&command, &reports, cx),
             Request::Image => Ok(Response::Image(self.pipeline.image().clone())),
-            request => self.decide(cx, |draft, _| decide(draft, request)),
+            request => {
+                let now = cx.now.wall;
+                self.decide(cx, |draft, _| decide(draft, request, now))
+            }
         };
         self.pipeline.respond(call, response, cx);
     }
@@ -148,7 +153,7 @@ impl Leadership {
 }
 
 /// Decides a request that depends on the metadata alone.
-fn decide(draft: &mut Draft<'_>, request: Request) -> Result<Response, Refused> {
+fn decide(draft: &mut Draft<'_>, request: Request, now: Timestamp) -> Result<Response, Refused> {
     Ok(match request {
         Request::AssignDirectories(broker, epoch, all) => {
             registered(draft.image(), broker, epoch)?;
@@ -160,7 +165,13 @@ fn decide(draft: &mut Draft<'_>, request: Request) -> Result<Response, Refused> 
         Request::ElectLeaders(election, named) => {
             Response::ElectLeaders(partitions::elect(draft, election, named.as_deref()))
         }
-        Request::Reassign(request) => Response::Reassign(partitions::reassign(draft, &request)),
+        Request::Reassign(request) => {
+            Response::Reassign(partitions::reassign(draft, &request, now))
+        }
+        Request::ThrottleMoves(rate) => {
+            partitions::throttle_moves(draft, rate, now);
+            Response::ThrottleMoves
+        }
         other => unreachable!("{other:?} depends on more than the metadata"),
     })
 }

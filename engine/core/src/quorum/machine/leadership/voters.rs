@@ -70,6 +70,8 @@ impl Leadership {
         // The request of an earlier leadership has had its response.
         if let Some(change) = self.voter_change.take_if(|change| change.deadline.is_none()) {
             self.pipeline.respond(change.call, result.map(|()| Response::ChangeVoters), cx);
+        } else {
+            self.on_spare_changed(result, cx);
         }
     }
 

@@ -254,7 +254,8 @@ fn only_internal_topics_get_replicas_on_a_broker_without_memory() {
         };
         rig.admin(create_on(1));
         let targets = vec![(PARTITION, Some(vec![BrokerId(1), BrokerId(2)]))];
-        let request = Request::Reassign(Reassignments { targets, may_change_factor: true });
+        let request =
+            Request::Reassign(Reassignments { targets, may_change_factor: true, rate: None });
         let Ok(Response::Reassign(mut results)) = rig.call(request) else { panic!("{name}") };
         assert_eq!(results.remove(0).map_err(|refused| refused.error), expected, "{name}");
         let adding = rig.image().partition(PARTITION).expect("the partition exists").adding;

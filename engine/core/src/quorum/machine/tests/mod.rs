@@ -1,5 +1,6 @@
 //! One controller whose test plays the driver.
 
+mod autopilot;
 mod brokers;
 mod comparisons;
 mod fitness;
@@ -11,6 +12,7 @@ mod power_loss;
 mod probes;
 mod replica_defaults;
 mod slowness;
+mod spares;
 mod voters;
 
 use std::collections::{BTreeMap, VecDeque};

@@ -57,31 +57,31 @@ impl Rig {
 
 #[test]
 fn a_fetch_is_checked_against_the_log() {
-    // The foundation ends at 7 in epoch 1. Epoch 2 has batches up to 10 and 11, epoch 4 one up to
-    // 14.
+    // The foundation ends at 8 in epoch 1. Epoch 2 has batches up to 11 and 12, epoch 4 one up to
+    // 15.
     let mut rig = Rig::active(settings());
     rig.fail_over();
-    let foundation = SnapshotId { end: Offset(7), epoch: LeaderEpoch(1) };
+    let foundation = SnapshotId { end: Offset(8), epoch: LeaderEpoch(1) };
     let diverging =
         |epoch, end| Found::Diverging(EpochEnd { epoch: LeaderEpoch(epoch), end: Offset(end) });
     // The request's epoch, offset, last epoch and bytes.
     let rows = [
         ((4, 0, 0, 1 << 20), Found::Snapshot(foundation)),
-        ((4, 6, 1, 1 << 20), Found::Snapshot(foundation)),
-        ((4, 7, 2, 1 << 20), Found::Snapshot(foundation)),
-        ((4, 9, 0, 1 << 20), Found::Snapshot(foundation)),
-        ((4, 7, 1, 1 << 20), Found::Batches(3)),
-        ((4, 7, 1, 1), Found::Batches(1)),
-        ((4, 11, 2, 1 << 20), Found::Batches(1)),
-        ((4, 14, 4, 1 << 20), Found::Batches(0)),
-        ((4, 8, 1, 1 << 20), diverging(1, 7)),
-        ((4, 12, 2, 1 << 20), diverging(2, 11)),
-        ((4, 11, 3, 1 << 20), diverging(2, 11)),
-        ((4, 15, 4, 1 << 20), diverging(4, 14)),
+        ((4, 7, 1, 1 << 20), Found::Snapshot(foundation)),
+        ((4, 8, 2, 1 << 20), Found::Snapshot(foundation)),
+        ((4, 10, 0, 1 << 20), Found::Snapshot(foundation)),
+        ((4, 8, 1, 1 << 20), Found::Batches(3)),
+        ((4, 8, 1, 1), Found::Batches(1)),
+        ((4, 12, 2, 1 << 20), Found::Batches(1)),
+        ((4, 15, 4, 1 << 20), Found::Batches(0)),
+        ((4, 9, 1, 1 << 20), diverging(1, 8)),
+        ((4, 13, 2, 1 << 20), diverging(2, 12)),
+        ((4, 12, 3, 1 << 20), diverging(2, 12)),
+        ((4, 16, 4, 1 << 20), diverging(4, 15)),
         ((0, 0, 0, 1 << 20), Found::Error(PeerError::FencedLeaderEpoch)),
-        ((5, 14, 4, 1 << 20), Found::Error(PeerError::UnknownLeaderEpoch)),
-        ((4, 14, 5, 1 << 20), Found::Error(PeerError::InvalidRequest)),
-        ((4, 14, -1, 1 << 20), Found::Error(PeerError::InvalidRequest)),
+        ((5, 15, 4, 1 << 20), Found::Error(PeerError::UnknownLeaderEpoch)),
+        ((4, 15, 5, 1 << 20), Found::Error(PeerError::InvalidRequest)),
+        ((4, 15, -1, 1 << 20), Found::Error(PeerError::InvalidRequest)),
         ((4, -1, 0, 1 << 20), Found::Error(PeerError::InvalidRequest)),
     ];
     for (row @ (epoch, offset, last_epoch, max_bytes), expected) in rows {
@@ -213,8 +213,8 @@ fn an_installed_snapshot_wins_over_an_own_one_in_flight() {
 fn only_the_batch_that_continues_a_log_is_served_in_pieces() {
     let mut rig = Rig::active(settings());
     rig.fail_over();
-    let served = [(7, 1), (10, 2), (11, 2)];
-    for row in served.into_iter().chain([(0, 0), (-1, 0), (9, 2), (11, 3), (14, 4), (99, 4)]) {
+    let served = [(8, 1), (11, 2), (12, 2)];
+    for row in served.into_iter().chain([(0, 0), (-1, 0), (10, 2), (12, 3), (15, 4), (99, 4)]) {
         let (end, epoch) = (Offset(row.0), LeaderEpoch(row.1));
         let id = SnapshotFetch::batch_after(EpochEnd { epoch, end });
         if !served.contains(&row) {

@@ -29,7 +29,8 @@ fn fence(rig: &mut Rig, brokers: &[i32]) {
 
 fn reassign(rig: &mut Rig, to: &[i32]) {
     let targets = vec![(PARTITION, Some(to.iter().copied().map(BrokerId).collect()))];
-    rig.call(Request::Reassign(Reassignments { targets, may_change_factor: true })).unwrap();
+    rig.call(Request::Reassign(Reassignments { targets, may_change_factor: true, rate: None }))
+        .unwrap();
 }
 
 #[test]

@@ -161,7 +161,7 @@ fn the_description_lists_each_node_once_and_forgets_silent_observers() {
     };
     rig.step(Event::Progress(vec![progress(2), progress(4)]));
     for (node, offset, epoch) in
-        [(-1, end, 2), (2, end, 2), (4, end, 2), (7, end, 2), (8, Offset(7), 1)]
+        [(-1, end, 2), (2, end, 2), (4, end, 2), (7, end, 2), (8, Offset(8), 1)]
     {
         rig.send(Request::Fetch(BrokerId(node), rig.fetch_at(offset, LeaderEpoch(epoch))));
     }
@@ -175,7 +175,7 @@ fn the_description_lists_each_node_once_and_forgets_silent_observers() {
     };
     let (voters, observers) = describe(&mut rig);
     assert_eq!(voters, [(1, end.0, true), (2, 7, true), (3, -1, false)]);
-    assert_eq!(observers, [(4, 7, true), (7, end.0, true), (8, 7, false)]);
+    assert_eq!(observers, [(4, 7, true), (7, end.0, true), (8, 8, false)]);
     rig.wait(300_000);
     assert_eq!(describe(&mut rig).1, [(4, 7, true)]);
 }

@@ -48,8 +48,15 @@ fn a_leader_changes_its_isr() {
         // The response is NEW_LEADER_ELECTED.
         ("", "321 isr=12 leader=1 add=3 remove=1", "isr=123", "32 isr=23 leader=3 epoch=1"),
         ("drained=1", "123 isr=1 leader=1", "isr=13", "123 isr=13 leader=3 epoch=1"),
-        // The removed replica does not enter the ELR.
-        ("min=2", "321 isr=1 leader=1 add=3 remove=1", "isr=13", "32 isr=3 leader=3 epoch=1"),
+        // A reassignment waits until the ISR that remains has its minimum.
+        ("min=2", "321 isr=1 leader=1 add=3 remove=1", "isr=13",
+            "321 isr=13 leader=1 add=3 remove=1"),
+        ("min=2", "321 isr=13 leader=1 add=3 remove=1", "isr=13", ""),
+        ("min=2", "321 isr=13 leader=1 add=3 remove=1", "isr=123", "32 isr=23 leader=3 epoch=1"),
+        ("min=2", "1423 isr=1 leader=1 elr=2 add=4 remove=3", "isr=14",
+            "142 isr=14 leader=1 epoch=1"),
+        // The minimum is capped by the replicas that remain.
+        ("min=3", "312 isr=12 leader=1 add=3 remove=12", "isr=123", "3 isr=3 leader=3 epoch=1"),
     ];
     for (words, before, request, after) in rows {
         let case = format!("{words}, {before}, {request}");

@@ -8,6 +8,7 @@ mod departure;
 mod elections;
 mod holds;
 mod isr;
+mod moves;
 mod power_loss;
 mod reassignment;
 
@@ -30,7 +31,7 @@ const TOPIC: TopicId = TopicId([7; 16]);
 struct Cluster {
     settings: ControllerSettings,
     image: Image,
-    /// Of all decisions so far.
+    /// Of all decisions so far, without the records of last moves.
     records: usize,
     unclean_elections: u64,
     notices: Vec<ControllerNotice>,
@@ -100,7 +101,9 @@ impl Cluster {
         let result = decide(&mut draft);
         let drafted = draft.finish().unwrap();
         self.image = drafted.image;
-        self.records += drafted.batches.iter().map(Vec::len).sum::<usize>();
+        for batch in &drafted.batches {
+            self.records += batch.iter().filter(|record| !is_move(record)).count();
+        }
         self.unclean_elections += drafted.unclean_elections;
         self.notices.extend(drafted.notices);
         result
@@ -144,6 +147,10 @@ impl Cluster {
         assert_eq!(self.show(0), wanted, "{case}");
         assert_eq!(self.records, usize::from(!after.is_empty()), "{case}");
     }
+}
+
+fn is_move(record: &Record) -> bool {
+    matches!(record, Record::Config(config) if config.resource_name.starts_with("corelog.move."))
 }
 
 /// The partition epoch equals the leader epoch.

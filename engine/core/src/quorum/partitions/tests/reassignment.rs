@@ -1,6 +1,7 @@
 //! AlterPartitionReassignments.
 
 use super::*;
+use crate::id::Timestamp;
 use crate::io::peer::PeerError;
 use crate::placement::UNASSIGNED;
 use crate::quorum::partitions::reassign;
@@ -9,16 +10,21 @@ use crate::quorum::request::ControllerError::{
 };
 use crate::quorum::request::Reassignments;
 
-const FULL: &str = "123 isr=123 leader=1";
-const MOVING: &str = "4231 isr=123 leader=1 add=4 remove=1";
+pub(super) const FULL: &str = "123 isr=123 leader=1";
+pub(super) const MOVING: &str = "4231 isr=123 leader=1 add=4 remove=1";
 
-/// The request is `to=REPLICAS` with an optional `same-factor`, or `cancel`.
-fn submit(cluster: &mut Cluster, index: u32, request: &str) -> Result<(), ControllerError> {
+/// The request is `to=REPLICAS` with an optional `same-factor` and `rate=N`, or `cancel`.
+pub(super) fn submit(
+    cluster: &mut Cluster,
+    index: u32,
+    request: &str,
+) -> Result<(), ControllerError> {
     let request = Reassignments {
         targets: vec![(id(index), value(request, "to").map(ids))],
         may_change_factor: !has(request, "same-factor"),
+        rate: value(request, "rate").map(|rate| rate.parse().unwrap()),
     };
-    let mut results = cluster.decide(|draft| reassign(draft, &request));
+    let mut results = cluster.decide(|draft| reassign(draft, &request, Timestamp(7)));
     assert_eq!(results.len(), 1);
     results.remove(0).map_err(|refused| refused.error)
 }

@@ -3,6 +3,7 @@
 mod lanes;
 mod leader;
 mod logs;
+mod moves;
 mod old_logs;
 mod repairs;
 

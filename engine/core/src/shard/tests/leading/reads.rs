@@ -3,6 +3,7 @@
 use super::*;
 use crate::io::message::Spent;
 use crate::log::EpochEnd;
+use crate::metadata::image::{LastMove, Reason};
 
 #[test]
 fn a_consumer_reads_exactly_up_to_the_high_watermark() {
@@ -138,7 +139,10 @@ fn a_follower_outside_the_isr_is_held_to_the_throttle() {
     const RATE: u64 = 20_000;
     let own_replica = format!("{}:1", own().index.0);
     // The throttled replicas, the ISR, and the bytes per second that another shard sends.
-    let rows: [(&str, &[i32], u64, Option<u64>); 5] = [
+    // With `moved`, an operator's move has the rate, and no config is set.
+    let rows: [(&str, &[i32], u64, Option<u64>); 7] = [
+        ("moved", &[1], 0, Some(RATE)),
+        ("moved", &[1, 2], 0, None),
         ("*", &[1], 0, Some(RATE)),
         (&own_replica, &[1], 0, Some(RATE)),
         ("*", &[1], RATE / 2, Some(RATE / 2)),
@@ -148,12 +152,18 @@ fn a_follower_outside_the_isr_is_held_to_the_throttle() {
     for (replicas, isr, elsewhere, expected) in rows {
         let mut cluster = Cluster::new(&[1, 2], isr);
         (0..150).for_each(|_| _ = cluster.produce(batch(Acks::Leader, 2_000)));
-        cluster.configure(
-            ConfigResource::Broker,
-            "leader.replication.throttled.rate",
-            &RATE.to_string(),
-        );
-        cluster.configure(ConfigResource::Topic, "leader.replication.throttled.replicas", replicas);
+        if replicas == "moved" {
+            let (reason, at) = (Reason::Operator, crate::id::Timestamp(1));
+            let last = LastMove { reason, at, rate: Some(RATE), before: ids(&[1]) };
+            let state = state(own(), 1, &[1, 2], isr);
+            let state = PartitionRecord { adding: ids(&[2]), partition_epoch: 1, ..state };
+            cluster.publish(&[last.record(own()), Record::Partition(state)]);
+        } else {
+            let [rate, list] =
+                ["rate", "replicas"].map(|it| format!("leader.replication.throttled.{it}"));
+            cluster.configure(ConfigResource::Broker, &rate, &RATE.to_string());
+            cluster.configure(ConfigResource::Topic, &list, replicas);
+        }
         let (mut bytes, size) = (0, batch(Acks::Leader, 2_000).batch.len() as u64);
         let mut poll = cluster.poll(follower(2), Cluster::part(0), 5_000);
         for _ in 0..100 {

@@ -66,6 +66,7 @@ impl State {
             leader: Leader { epoch: LeaderEpoch(1), voter: None },
             voters: Arc::new([Voter { id: NODE, endpoints: Vec::new() }]),
             image: Arc::new(self.image.clone()),
+            tolerated_failures: None,
             counters: Default::default(),
         }
     }
@@ -100,6 +101,7 @@ impl State {
                 let error = ControllerError::InvalidReplicaAssignment;
                 Response::Reassign(request.targets.iter().map(|one| result(one.0, error)).collect())
             }
+            Request::ThrottleMoves(_) => Response::ThrottleMoves,
             Request::Unregister(id) if self.image.broker(id).is_some() => Response::Unregister,
             Request::Unregister(_) => return Err(PeerError::BrokerIdNotRegistered.into()),
             other => panic!("{other:?}"),

@@ -68,6 +68,7 @@ fn reassignment_results_keep_the_order_of_the_request() {
         topics: topics.into(),
         allow_replication_factor_change: false,
         timeout_ms: 1,
+        rate: 7,
     });
     let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
     let codes = Vec::from_iter(partitions.map(|one| one.error_code));
@@ -76,6 +77,8 @@ fn reassignment_results_keep_the_order_of_the_request() {
     let targets = Vec::from_iter(asked.targets.into_iter().map(|(one, to)| (one.index.0, to)));
     assert_eq!(targets, [(1, None), (0, Some(vec![BrokerId(3), BrokerId(1)]))]);
     assert!(!asked.may_change_factor && !response.allow_replication_factor_change);
+    // These brokers lack the autopilot's feature.
+    assert_eq!((asked.rate, response.applies_rate), (Some(7), false));
 }
 
 #[test]

@@ -24,7 +24,7 @@ const OF_TOPICS = [
   "unreplicated"
 ];
 const OF_NODES =
-  /^(autopilot_|no_|voter_|even_voters|not_a_voter|reassigning|imbalance|rack_|.*throttle)/;
+  /^(autopilot_|no_|voter_|.*_voters|not_a_voter|reassigning|imbalance|rack_|.*throttle)/;
 
 /**
  * A broker's advice on its hot cores, as notes.
