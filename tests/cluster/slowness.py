@@ -4,6 +4,7 @@ import contextlib
 import fcntl
 import os
 import signal
+import socket
 import threading
 from collections.abc import Callable, Iterator
 
@@ -13,6 +14,7 @@ from .faults import link
 from .nodes import Node
 
 FIFREEZE, FITHAW = 0xC004_5877, 0xC004_5878
+DISCARD_PORT = 9
 
 
 @contextlib.contextmanager
@@ -36,9 +38,10 @@ def stuttering(freeze: Callable[[], object], thaw: Callable[[], object],
         thread.join()
 
 
-def pauses(node: Node) -> contextlib.AbstractContextManager[None]:
-    """The process is stopped for 0.9 s of each second."""
-    return stuttering(lambda: node.send(signal.SIGSTOP), lambda: node.send(signal.SIGCONT), 1)
+def pauses(node: Node, period_s: float = 1) -> contextlib.AbstractContextManager[None]:
+    """The process is stopped for nine tenths of each period."""
+    return stuttering(
+        lambda: node.send(signal.SIGSTOP), lambda: node.send(signal.SIGCONT), period_s)
 
 
 @contextlib.contextmanager
@@ -55,11 +58,25 @@ def slow_disk(node: Node) -> Iterator[None]:
 
 @contextlib.contextmanager
 def slow_link(node: Node) -> Iterator[None]:
-    """The node receives 1 Mbit/s, behind a queue of half a second."""
-    device = ("dev", link(node).device, "root")
-    machine.run("tc", "qdisc", "add", *device, "tbf", "rate", "1mbit", "burst", "4k",
-                "latency", "500ms")
+    """The node receives 3 Mbit/s, behind a queue of about a quarter of a second.
+
+    Not every kernel has netem. So datagrams fill the queue, as far as their socket's buffer allows.
+    """
+    device, over = ("dev", link(node).device, "root"), threading.Event()
+
+    def fill() -> None:
+        with socket.socket(type=socket.SOCK_DGRAM) as sender:
+            sender.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 100 << 10)
+            while not over.is_set():
+                sender.sendto(bytes(1400), (link(node).host, DISCARD_PORT))
+
+    machine.run("tc", "qdisc", "add", *device, "tbf", "rate", "3mbit", "burst", "4k",
+                "latency", "3s")
+    thread = threading.Thread(target=fill, name="queue", daemon=True)
+    thread.start()
     try:
         yield
     finally:
+        over.set()
+        thread.join()
         machine.run("tc", "qdisc", "delete", *device)

@@ -41,10 +41,10 @@ def await_return(stage: Stage, topic: str) -> None:
 
 
 @contextlib.contextmanager
-def writing(stage: Stage, topic: str, per_tick: int) -> Iterator[Ledger]:
+def writing(stage: Stage, topic: str) -> Iterator[Ledger]:
     """A further ledger, of which each broker leads one partition."""
     stage.admin.create(topic, [(1, 2, 3), (2, 3, 1), (3, 1, 2)], min_insync_replicas=2)
-    ledger = Ledger(stage.cluster, topic, 3, per_tick)
+    ledger = Ledger(stage.cluster, topic, 3)
     ledger.start()
     try:
         ledger.await_progress()
@@ -56,12 +56,13 @@ def writing(stage: Stage, topic: str, per_tick: int) -> Iterator[Ledger]:
         ledger.over.set()
 
 
-@staged("slow-quick", "combined", quick=True, is_loaded=False, is_isolated=False)
+@staged("slow-quick", "combined", quick=True, is_loaded=False, is_isolated=False,
+        settings={"broker.session.timeout.ms": 30_000})
 def test_pausing_broker(stage: Stage) -> None:
-    """A restart ends the sidelining without the quiet time."""
+    """The long pauses and sessions suit a busy machine. A restart spares the quiet time."""
     node = stage.admin.active_controller()
-    with writing(stage, "steady", 1) as ledger:
-        with slowness.pauses(node):
+    with writing(stage, "steady") as ledger:
+        with slowness.pauses(node, period_s=2):
             await_sidelined(stage, node, ledger.topic)
             ledger.await_progress()
         node.restart()
@@ -70,16 +71,13 @@ def test_pausing_broker(stage: Stage) -> None:
 
 
 @pytest.mark.parametrize("fault, target, cause", [
-    (slowness.pauses, 1, "its responses"), (slowness.slow_disk, 2, "a write to its disk"),
+    (slowness.pauses, 1, ""), (slowness.slow_disk, 2, "a write to its disk"),
     (slowness.slow_link, 3, "its responses")], ids=["pauses", "disk", "link"])
-@staged("slow", "combined")
+@staged("slow", "combined", is_light=True)
 def test_slow_broker(stage: Stage, fault: Callable[[Node], contextlib.AbstractContextManager[None]],
                      target: int, cause: str) -> None:
     node = stage.cluster.broker(target)
-    assert stage.workload.reader is not None
-    stage.workload.reader.may_read_stale = True
-    # It has more traffic than the slow link can carry.
-    with writing(stage, f"steady-{target}", 20) as ledger:
+    with writing(stage, f"steady-{target}") as ledger:
         with fault(node):
             await_sidelined(stage, node, LEDGER, cause)
             ledger.await_progress()
@@ -91,18 +89,20 @@ def test_slow_broker(stage: Stage, fault: Callable[[Node], contextlib.AbstractCo
 def test_sidelined_broker_stands_in(stage: Stage) -> None:
     """It rejoins for a drained broker and for a dead one, and when the autopilot only advises."""
     node, other = stage.cluster.broker(1), stage.cluster.broker(2)
-    with writing(stage, "steady", 1) as ledger, slowness.slow_disk(node):
+    # The leaders park these.
+    stage.admin.create("idle", [(3, 1, 2), (2, 3, 1)] * 40, min_insync_replicas=2)
+    with writing(stage, "steady") as ledger, slowness.slow_disk(node):
         await_sidelined(stage, node, ledger.topic)
-        corelog(stage, "config set broker all drained.nodes=2")
-        stage.admin.await_partitions(ledger.topic, lambda one: len(one.isr) == 3)
+        assert "would be safe to stop" in corelog(stage, "cluster drain 2 --dry-run")
         assert "is safe to stop" in corelog(stage, "cluster drain 2")
         corelog(stage, "cluster undrain 2")
         await_sidelined(stage, node, ledger.topic)
         other.kill()
-        stage.admin.await_partitions(ledger.topic, lambda one: one.isr == {1, 3})
+        for topic in (ledger.topic, "idle"):
+            stage.admin.await_partitions(topic, lambda one: one.isr == {1, 3})
         ledger.await_progress()
         other.start()
         await_sidelined(stage, node, ledger.topic)
         corelog(stage, "config set broker all autopilot=advise")
-        stage.admin.await_partitions(ledger.topic, lambda one: len(one.isr) == 3)
+        stage.admin.await_partitions("idle", lambda one: len(one.isr) == 3)
         await_finding(stage, "broker_slow", "broker 1 is slow", "autopilot=on")

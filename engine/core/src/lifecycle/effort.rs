@@ -53,9 +53,9 @@ impl EffortMeter {
         self.recent.median().filter(|_| is_writing || now.ms_since(self.written_at) <= IDLE_MS)
     }
 
-    /// In bytes per second. `consumed` are the bytes that consumers have read since the start.
-    pub(super) fn traffic(&mut self, consumed: u64, now: Instant) -> u64 {
-        let (sum, ms) = (self.bytes + consumed, now.ms_since(self.averaged.0));
+    /// In bytes per second. `read` are the bytes that have been read since the start.
+    pub(super) fn traffic(&mut self, read: u64, now: Instant) -> u64 {
+        let (sum, ms) = (self.bytes + read, now.ms_since(self.averaged.0));
         if ms >= TRAFFIC_MS {
             self.averaged = (now, sum, sum.saturating_sub(self.averaged.1) / ms * 1_000);
         }

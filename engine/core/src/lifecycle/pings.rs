@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use crate::autopilot::settings::{Mode, Settings};
 use crate::autopilot::slow::{Recent, WATCHED};
-use crate::id::{EffectId, Instant};
+use crate::id::{BrokerEpoch, EffectId, Instant};
 use crate::io::context::Context;
 use crate::io::peer::{Channel, PeerFailure, PeerResponse};
 use crate::lifecycle::links::probe;
@@ -38,7 +38,10 @@ struct Peer {
     place: (Address, Option<Arc<str>>),
     /// The shortest round trip in microseconds, which is its distance.
     shortest_us: u32,
+    /// Of the process with this epoch.
     recent: Recent,
+    epoch: BrokerEpoch,
+    is_watched: bool,
 }
 
 /// Only Corelog's controllers judge brokers.
@@ -80,16 +83,16 @@ impl Pings {
         let ring = active().filter(|it| it.id > own).chain(active().filter(|it| it.id < own));
         let watched = Vec::from_iter(ring.take(WATCHED));
         self.peers.retain(|id, _| image.broker(*id).is_some());
-        for (_, peer) in self.peers.iter_mut().filter(|it| watched.iter().all(|b| b.id != *it.0)) {
-            peer.recent = Recent::default();
-        }
+        self.peers.values_mut().for_each(|peer| peer.is_watched = false);
         for broker in &watched {
             let Some(address) = broker.address(listener) else { continue };
-            let place = (address.clone(), broker.rack.clone());
-            if self.peers.get(&broker.id).is_none_or(|peer| peer.place != place) {
-                let peer = Peer { place, shortest_us: u32::MAX, recent: Recent::default() };
-                self.peers.insert(broker.id, peer);
-            }
+            let (place, epoch) = ((address.clone(), broker.rack.clone()), broker.epoch);
+            let known = self.peers.remove(&broker.id).filter(|peer| peer.place == place);
+            let shortest_us = known.as_ref().map_or(u32::MAX, |peer| peer.shortest_us);
+            let recent =
+                known.filter(|it| it.epoch == epoch).map(|it| it.recent).unwrap_or_default();
+            self.peers
+                .insert(broker.id, Peer { place, shortest_us, recent, epoch, is_watched: true });
             if self.in_flight.values().all(|(to, _)| *to != broker.id) {
                 let (channel, request) = (Channel::Ping(broker.id), probe(0, cx));
                 let id = cx.send_to_peer(channel, address.clone(), pace.session_ms, request);
@@ -109,19 +112,17 @@ impl Pings {
         now: Instant,
     ) {
         let (to, sent) = self.in_flight.remove(&id).expect("the ping is awaited");
-        let Some(peer) = self.peers.get_mut(&to) else { return };
-        if result.is_ok() {
+        if let Some(peer) = self.peers.get_mut(&to).filter(|_| result.is_ok()) {
             let us = now.0.saturating_sub(sent.0);
             peer.shortest_us = peer.shortest_us.min(u32::try_from(us).unwrap_or(u32::MAX));
             peer.recent.add(us);
-        } else {
-            peer.recent = Recent::default();
         }
     }
 
     /// By how much the round trips to each watched peer exceed its distance.
     pub(super) fn delays(&self) -> Vec<(BrokerId, u32)> {
         let delay = |peer: &Peer| Some(peer.recent.median()?.saturating_sub(peer.shortest_us));
-        self.peers.iter().filter_map(|(id, peer)| Some((*id, delay(peer)?))).collect()
+        let watched = self.peers.iter().filter(|(_, peer)| peer.is_watched);
+        watched.filter_map(|(id, peer)| Some((*id, delay(peer)?))).collect()
     }
 }

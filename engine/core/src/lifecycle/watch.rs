@@ -123,7 +123,7 @@ impl Watch {
         self.report(cx);
         let now = cx.now.instant;
         let write_us = self.effort.write_us(!self.writes.is_empty(), now);
-        let traffic = self.effort.traffic(storage.consumed(), now);
+        let traffic = self.effort.traffic(storage.read_bytes(), now);
         let effort = Effort { write_us, traffic, is_catching_up };
         cx.send(METADATA_SHARD, Message::Lifecycle(LifecycleMessage::Effort(effort)));
     }

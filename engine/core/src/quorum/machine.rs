@@ -54,7 +54,11 @@ impl QuorumController {
     /// A controller without metadata and without a leader. `incarnation` is random.
     #[must_use]
     pub fn new(own: Voter, incarnation: [u8; 16], settings: ControllerSettings) -> Self {
-        QuorumController { settings, node: Node::new(own, incarnation), leadership: None }
+        QuorumController {
+            node: Node::new(own, incarnation, &settings),
+            settings,
+            leadership: None,
+        }
     }
 
     /// Takes one event. Sessions expire only at [`Event::Timer`], so the driver delivers the
@@ -173,8 +177,8 @@ fn serve(
                 leaderless_ms: cx.node.leaderless_since.map_or(0, |at| cx.now.instant.ms_since(at)),
                 voters: cx.node.voters.clone(),
                 image: cx.node.image.clone(),
-                slow_brokers: leadership.as_ref().map_or(0, Leadership::slow_brokers),
                 tolerated_failures: leadership.as_ref().and_then(Leadership::tolerated_failures),
+                slow_brokers: if is_active { cx.node.judge.lines(&cx.node.image).len() } else { 0 },
                 counters: cx.node.counters,
             };
             cx.respond(call, Ok(Response::Status(Box::new(status))));

@@ -39,6 +39,7 @@ pub(crate) struct Leader {
     epoch_start: Offset,
     partition_epoch: i32,
     adding: u16,
+    standing: Standing,
     followers: Vec<Progress>,
     pending: Option<Box<Pending>>,
     /// No proposal is sent before this.
@@ -62,6 +63,7 @@ impl Leader {
             epoch_start,
             partition_epoch: state.epochs.partition,
             adding: 0,
+            standing: Standing::Usual,
             followers: Vec::with_capacity(state.replicas.len().saturating_sub(1)),
             pending: None,
             backoff_until: Instant::default(),
@@ -131,20 +133,23 @@ impl Leader {
         let is_awaited =
             |id| state.adding.contains(&id) || shrinks && !state.removing.contains(&id);
         let sidelined = view.brokers.sidelined().filter(|id| !is_awaited(*id));
-        for follower in &mut self.followers {
-            follower.standing = match sidelined {
-                Some(id) if id == follower.id => Standing::Sidelined,
-                Some(_) if view.brokers.is_drained(follower.id) => Standing::Drained,
-                _ => Standing::Usual,
-            };
-        }
+        let has_added = state.adding.iter().all(|id| state.isr.contains(id));
+        let leaves = |id| view.brokers.is_drained(id) || has_added && state.removing.contains(&id);
+        let standing = |id| match sidelined {
+            Some(slow) if slow == id => Standing::Sidelined,
+            Some(_) if leaves(id) => Standing::Leaving,
+            _ => Standing::Usual,
+        };
+        self.standing = standing(self.id);
+        self.followers.iter_mut().for_each(|follower| follower.standing = standing(follower.id));
     }
 
     /// Whether a follower is sidelined, and the ISR has two members and its minimum without it.
     fn is_spare(&self, follower: &Progress, view: &View<'_>) -> bool {
         let counts = |one: &&Progress| one.is_in_isr && one.standing == Standing::Usual;
-        follower.standing == Standing::Sidelined
-            && 1 + self.followers.iter().filter(counts).count() >= self.min_isr(view).max(2).into()
+        let own = usize::from(self.standing == Standing::Usual);
+        let others = || own + self.followers.iter().filter(counts).count();
+        follower.standing == Standing::Sidelined && others() >= self.min_isr(view).max(2).into()
     }
 
     fn spare_member(&self, view: &View<'_>) -> Option<BrokerId> {
@@ -271,8 +276,9 @@ impl Leader {
 
     /// Whether a fetch of a parked partition would tell neither side anything.
     pub(crate) fn is_idle_for(&self, id: BrokerId, known: &FetchPart, view: &View<'_>) -> bool {
+        let stays = |one: &&Progress| one.is_in_isr || self.is_spare(one, view);
         (view.start, view.high, view.end) == (known.log_start, known.offset, known.offset)
-            && self.follower(id).is_some_and(|one| one.is_in_isr && one.offset() == Some(view.end))
+            && self.follower(id).filter(stays).is_some_and(|one| one.offset() == Some(view.end))
     }
 
     /// Whether a follower must get a response now, for a new log start offset or, if it

@@ -23,14 +23,14 @@ struct LastFetch {
     leader_end: Offset,
 }
 
-/// A follower's part in the decision whether the ISR needs a sidelined broker.
+/// A replica's part in the decision whether the ISR needs a sidelined broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Standing {
     Usual,
     /// It is in the ISR only if the other members are too few.
     Sidelined,
-    /// It is about to stop, so it does not count among those members.
-    Drained,
+    /// It is about to stop or to be removed, so it does not count among those members.
+    Leaving,
 }
 
 /// One follower.

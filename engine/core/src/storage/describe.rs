@@ -76,6 +76,7 @@ impl Storage {
 
     /// Counts a read of so many bytes for the survey, the balancer and the autopilot.
     pub(crate) fn count_read(&mut self, slot: LogSlot, bytes: u64, is_consumer: bool) {
+        self.read_bytes += bytes;
         if let Some(stored) = self.logs.get_mut(&slot) {
             if is_consumer && bytes > 0 {
                 stored.gauge.count_read(bytes);
@@ -83,6 +84,11 @@ impl Storage {
             stored.traffic.count_read(bytes);
             self.meter.count(&mut stored.mark, slot, (), read_weight(bytes));
         }
+    }
+
+    /// Bytes that consumers and followers have read since the start.
+    pub(crate) fn read_bytes(&self) -> u64 {
+        self.read_bytes
     }
 
     /// A consumer has read so many bytes from a tail.

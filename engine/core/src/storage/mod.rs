@@ -235,6 +235,7 @@ pub(crate) struct Storage {
     suspects: Suspects,
     /// The work for each log, for the balancer.
     meter: Meter<LogSlot, ()>,
+    read_bytes: u64,
     deleted_files: DeletedFiles,
     erasure: Erasure,
     turnover: Turnover,
@@ -280,6 +281,7 @@ impl Storage {
             indexes: Indexes::default(),
             suspects: Suspects::default(),
             meter: Meter::default(),
+            read_bytes: 0,
             deleted_files: DeletedFiles::default(),
             erasure: Erasure::new(setup),
             turnover: Turnover::new(&setup.limits),

@@ -96,14 +96,22 @@ pub(super) fn drain(arguments: &StopArguments) -> Result<ExitCode, Failure> {
     let (mut least, mut deadline) = (usize::MAX, Instant::now());
     loop {
         let survey = cluster.retrying(confirmed_survey)?;
-        let drained = Drained { dry_run: *dry_run, ..Drained::new(&survey, *node) };
+        // A sidelined broker joins the ISRs that the drain leaves short, and that takes a moment.
+        let expected = Drained::with(&survey, *node, survey.sidelined());
+        let is_expected_safe = expected.safe_to_stop;
+        let drained = match dry_run {
+            true => Drained { dry_run: true, ..expected },
+            false => Drained::new(&survey, *node),
+        };
         let pending = counted(drained.pending, "leadership");
-        if drained.pending == 0 || *dry_run {
+        let is_late = least == 0 && Instant::now() > deadline;
+        let awaits_sidelined = is_expected_safe && !drained.safe_to_stop && !is_late;
+        if drained.pending == 0 && !awaits_sidelined || *dry_run {
             let is_lasting = arguments.if_degraded && !is_degraded(&survey);
             return print_verdict(client.output, &drained, drained.safe_to_stop || is_lasting);
         } else if drained.pending < least {
             (least, deadline) = (drained.pending, Instant::now() + PATIENCE);
-        } else if Instant::now() > deadline {
+        } else if drained.pending > 0 && Instant::now() > deadline {
             return Err(Failure::Declined(format!(
                 "node {node} is listed in {DRAINED_NODES}, but keeps {pending} that another node \
                  could take: read the log of the active controller"
@@ -215,6 +223,11 @@ pub(super) fn set_drained(cluster: &mut Cluster, node: i32, drains: bool) -> Res
 
 impl Drained {
     fn new(survey: &Survey, node: i32) -> Drained {
+        Drained::with(survey, node, None)
+    }
+
+    /// The replicas of `joining` count as in sync.
+    fn with(survey: &Survey, node: i32, joining: Option<i32>) -> Drained {
         let drained = survey.drained();
         let also_drained = drained.iter().copied().filter(|id| *id != node).collect();
         let mut found = Drained { node, also_drained, quorum_survives: true, ..Drained::default() };
@@ -240,7 +253,9 @@ impl Drained {
             let (mut is_offline, mut is_short) = (false, false);
             for (isr, replicas) in later.into_iter().chain([(in_sync, partition.replicas.len())]) {
                 if isr.contains(&node) && partition.leader.is_some() {
-                    let count = isr.iter().copied().filter(survives).count();
+                    let joins = |id: &i32| partition.replicas.contains(id) && !isr.contains(id);
+                    let count =
+                        isr.iter().copied().chain(joining.filter(joins)).filter(survives).count();
                     is_offline |= count == 0;
                     is_short |= count < survey.min_isr(&topic.name, replicas);
                 }

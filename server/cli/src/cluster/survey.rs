@@ -6,6 +6,7 @@ use std::sync::mpsc;
 use std::thread::{self, Scope, ScopedJoinHandle};
 
 use corelog_client::ClientError;
+use corelog_core::autopilot::slow::sidelined_in;
 use corelog_core::settings::controller::DRAINED_NODES;
 use corelog_wire::error_code::ErrorCode::ClusterAuthorizationFailed;
 use corelog_wire::messages::describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
@@ -224,6 +225,13 @@ impl Survey {
     pub(super) fn defaults(&self) -> impl Iterator<Item = &Configs> {
         let leader = self.control.leader_view().and_then(|(_, view)| view.defaults.as_ref());
         leader.into_iter().chain(self.reports().map(|(.., report)| &report.defaults))
+    }
+
+    /// The broker that is sidelined as slow, if it runs and is not fenced.
+    pub(super) fn sidelined(&self) -> Option<i32> {
+        let mut findings = self.control.quorum.as_ref()?.findings.iter();
+        let id = findings.find_map(|one| sidelined_in(&one.kind, &one.problem))?.0;
+        self.brokers.get(&id).filter(|one| one.report.is_ok() && !one.is_fenced).map(|_| id)
     }
 
     pub(super) fn drained(&self) -> BTreeSet<i32> {

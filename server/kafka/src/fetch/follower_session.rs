@@ -90,7 +90,8 @@ pub(crate) async fn unless_woken<T>(
     .await
 }
 
-/// Parks the idle partitions of which the follower is an in-sync replica.
+/// Parks the idle partitions of which the follower is an in-sync replica, or all if it is
+/// sidelined. The leader unparks those whose ISR needs it.
 pub(crate) async fn park_idle(
     connection: Connection<'_>,
     session: &SharedSession,
@@ -107,7 +108,7 @@ pub(crate) async fn park_idle(
         shard.yield_if_needed().await;
         from = session.borrow_mut().sweep(place, AT_ONCE, sweeps, &mut idle);
         let least = if from.is_some() { GROUP } else { least };
-        if idle.len() >= least {
+        if idle.len() >= least && image.sidelined() != Some(*id) {
             idle.retain(is_in_sync);
         }
         let count = idle.len() - idle.len() % least;

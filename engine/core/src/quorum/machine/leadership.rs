@@ -24,7 +24,6 @@ use super::sessions::{Sessions, tick_ms};
 use super::tasks::{Task, Tasks, drain_interval_ms, throttle_grace_ms};
 use crate::autopilot::history::History;
 use crate::autopilot::report::Reports;
-use crate::autopilot::slow::Judge;
 use crate::id::{CallId, Instant, LeaderEpoch, Offset};
 use crate::io::peer::PeerError;
 use crate::metadata::Image;
@@ -81,7 +80,6 @@ pub(super) struct Leadership {
     tasks: Tasks,
     comparisons: Comparisons,
     fitness: FitnessTracker,
-    judge: Judge,
     reports: Reports,
     history: History,
     rounds: Rounds,
@@ -111,7 +109,6 @@ impl Leadership {
             tasks: Tasks::default(),
             comparisons: Comparisons::default(),
             fitness: FitnessTracker::default(),
-            judge: Judge::new(cx.settings.slow_patience_ms),
             reports: Reports::default(),
             history: History::default(),
             rounds: Rounds::default(),
@@ -133,6 +130,7 @@ impl Leadership {
         leadership.minimum_changed_at = leadership.active_at;
         leadership.start_sessions(predecessor, cx);
         leadership.tasks.on_begin(leadership.pipeline.image(), cx.settings, now);
+        cx.node.judge.on_leading(now);
         // A config that allows them may have been committed just before.
         leadership.tasks.schedule(Task::ElectUncleanly, now.plus_ms(cx.settings.session_ms));
         leadership

@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::log::Log;
 use super::probes::Probes;
+use crate::autopilot::slow::Judge;
 use crate::file::SnapshotId;
 use crate::id::{CallId, Instant, LeaderEpoch, Now};
 use crate::io::peer::PeerError;
@@ -36,6 +37,7 @@ pub(super) struct Node {
     pub(super) last_commit: Instant,
     pub(super) probes: Probes,
     pub(super) shrinks: Shrinks,
+    pub(super) judge: Judge,
     /// Whether an [`Effect::ChangeVoters`] is in flight.
     pub(super) is_changing_voters: bool,
     /// The number of the last [`Effect::Plan`]. A leadership can recur in one epoch.
@@ -53,7 +55,7 @@ pub(super) struct Context<'a> {
 }
 
 impl Node {
-    pub(super) fn new(own: Voter, incarnation: [u8; 16]) -> Node {
+    pub(super) fn new(own: Voter, incarnation: [u8; 16], settings: &ControllerSettings) -> Node {
         Node {
             own,
             incarnation,
@@ -65,6 +67,7 @@ impl Node {
             last_commit: Instant::default(),
             probes: Probes::default(),
             shrinks: Shrinks::default(),
+            judge: Judge::new(settings.slow_patience_ms),
             is_changing_voters: false,
             rounds: 0,
             counters: ControllerCounters::default(),

@@ -13,7 +13,9 @@ fn sidelined(isr: &[i32], min_isr: u32) -> Rig {
 fn it_is_in_the_isr_exactly_if_the_partition_needs_it() {
     // The other members, the minimum; the drained, added and removed replicas; whether it is in.
     type Row = (&'static [i32], u32, [&'static [i32]; 3], bool);
-    let rows: [Row; 9] = [
+    let rows: [Row; 11] = [
+        (&[1, 2], 2, [&[1], &[], &[]], true),
+        (&[1, 2], 2, [&[], &[2], &[1]], true),
         (&[1, 2], 2, [&[], &[], &[]], false),
         (&[1, 2], 1, [&[], &[], &[]], false),
         (&[1, 2], 3, [&[], &[], &[]], true),

@@ -13,7 +13,7 @@ use crate::metadata::record::BrokerId;
 use crate::metadata::{Image, Record};
 
 /// The following times are multiples of the *patience*, for which a broker must be slow to be
-/// named. A broker counts as just started for so long after it was unfenced.
+/// named. A broker counts as just started for so long after it was first unfenced.
 const WARM_UP: u64 = 2;
 
 /// A sidelined broker must not be slow for so long, and twice as long after each relapse.
@@ -23,21 +23,33 @@ const MAX_DOUBLINGS: u32 = 6;
 /// A broker that is sidelined within so long of its return has relapsed.
 const RELAPSE: u64 = 720;
 
-/// The active controller's knowledge of slowness. A new one begins with the metadata alone.
+/// A broker that is fenced for so long is absent, and no longer sidelined.
+const ABSENCE: u64 = 12;
+
+/// A controller that has not led for so long knows nothing of the present.
+const MEMORY: u64 = 2;
+
+/// The kind of the findings.
+const SLOW: &str = "broker_slow";
+
+/// A controller's knowledge of slowness. A new one begins with the metadata alone.
 #[derive(Debug)]
 pub struct Judge {
     patience_ms: u64,
     reports: BTreeMap<BrokerId, (Instant, Timings)>,
-    /// Of the active brokers.
+    /// Of the registrations that have been active.
     cases: BTreeMap<BrokerId, Case>,
     reviewed_at: Option<Instant>,
     /// For how long the sidelined broker has not been slow.
     quiet_ms: u64,
+    /// For how long it has been fenced.
+    absent_ms: u64,
 }
 
 #[derive(Debug)]
 struct Case {
     epoch: BrokerEpoch,
+    is_active: bool,
     new_until: Instant,
     /// Rises up to the patience while the broker looks slow, and otherwise falls twice as fast.
     score_ms: u64,
@@ -68,12 +80,28 @@ fn line(at: Timestamp, stance: Stance, text: String) -> Line {
     Line { at, stance, kind: "slow", text }
 }
 
+/// The sidelined broker, if this is the kind and the problem of the finding about it.
+#[must_use]
+pub fn sidelined_in(kind: &str, problem: &str) -> Option<BrokerId> {
+    let (id, _) = problem.strip_prefix("broker ")?.split_once(" is sidelined because")?;
+    id.parse().ok().filter(|_| kind == SLOW).map(BrokerId)
+}
+
 impl Judge {
     /// It names a broker that has been slow for `patience_ms`.
     #[must_use]
     pub fn new(patience_ms: u64) -> Judge {
-        let (reports, cases) = Default::default();
-        Judge { patience_ms: patience_ms.max(1), reports, cases, reviewed_at: None, quiet_ms: 0 }
+        let (reports, cases, reviewed_at, quiet_ms, absent_ms) = Default::default();
+        Judge { patience_ms: patience_ms.max(1), reports, cases, reviewed_at, quiet_ms, absent_ms }
+    }
+
+    /// This controller begins to lead. A slow one loses its lease again and again, and would never
+    /// reach a verdict about its own node if it forgot its suspicions each time.
+    pub fn on_leading(&mut self, now: Instant) {
+        if self.reviewed_at.is_some_and(|at| now.ms_since(at) > MEMORY * self.patience_ms) {
+            *self = Judge::new(self.patience_ms);
+        }
+        (self.quiet_ms, self.absent_ms) = (0, 0);
     }
 
     /// Takes the measurements in a heartbeat of a registered broker.
@@ -111,22 +139,23 @@ impl Judge {
         Some(ruling)
     }
 
-    /// Keeps a case for each active registration. An outage thus ends all suspicion.
+    /// Keeps a case for each registration. It outlasts a fencing, which a slow broker is prone to.
     fn follow(&mut self, image: &Image, mode: Mode, now: Instant) {
         let is_first = self.reviewed_at.replace(now).is_none();
         let new_until = now.plus_ms(if is_first { 0 } else { WARM_UP * self.patience_ms });
         let mut earlier = std::mem::take(&mut self.cases);
-        for broker in image.brokers().filter(|broker| broker.is_active() && mode != Mode::Off) {
-            let (epoch, verdict) = (broker.epoch, None);
-            let new = Case { epoch, new_until, score_ms: 0, verdict, is_logged: false };
+        for broker in image.brokers().filter(|_| mode != Mode::Off) {
+            let (epoch, is_active, verdict) = (broker.epoch, broker.is_active(), None);
+            let new = Case { epoch, is_active, new_until, score_ms: 0, verdict, is_logged: false };
             let case = earlier.remove(&broker.id).filter(|case| case.epoch == epoch);
-            self.cases.insert(broker.id, case.unwrap_or(new));
+            let case = case.or(is_active.then_some(new));
+            self.cases.extend(case.map(|case| (broker.id, Case { is_active, ..case })));
         }
         self.reports.retain(|_, (at, _)| now.ms_since(*at) <= self.patience_ms / 2);
     }
 
     fn weigh(&mut self, sidelined: Option<BrokerId>, step_ms: u64, now: Now) {
-        let members = self.cases.iter().map(|(id, case)| {
+        let members = self.cases.iter().filter(|(_, case)| case.is_active).map(|(id, case)| {
             let timings = self.reports.get(id).map(|(_, timings)| timings);
             let (is_new, is_sidelined) = (now.instant < case.new_until, sidelined == Some(*id));
             (*id, Member { timings, is_new, is_sidelined })
@@ -146,9 +175,11 @@ impl Judge {
             case.verdict = since.map(|since| (since, *evidence));
         }
         // A moment of slowness does not begin the quiet time again.
-        let is_quiet =
-            |id| self.cases.get(&id).is_none_or(|case| case.score_ms <= self.patience_ms / 4);
-        self.quiet_ms = if sidelined.is_some_and(is_quiet) { self.quiet_ms + step_ms } else { 0 };
+        let present = sidelined.and_then(|id| self.cases.get(&id)).filter(|case| case.is_active);
+        let is_quiet = present.is_some_and(|case| case.score_ms <= self.patience_ms / 4);
+        let is_absent = sidelined.is_some() && present.is_none();
+        self.quiet_ms = if is_quiet { self.quiet_ms + step_ms } else { 0 };
+        self.absent_ms = if is_absent { self.absent_ms + step_ms } else { 0 };
     }
 
     /// The slowest of the brokers that are named and still look slow.
@@ -182,9 +213,15 @@ impl Judge {
             "its registration has ended".to_owned()
         } else if self.quiet_ms >= self.quiet_time_ms(stored) {
             format!("it has not been slow for {} s", self.quiet_ms / 1_000)
+        } else if self.absent_ms >= ABSENCE * self.patience_ms {
+            format!("it has been fenced for {} s", self.absent_ms / 1_000)
         } else {
-            let (other, ..) = self.slowest().filter(|_| self.quiet_ms >= self.patience_ms)?;
-            format!("it has recovered, and broker {} is slow now", other.0)
+            // This wait doubles too, since slowness that comes with a load follows its leaderships.
+            let has_recovered = self.quiet_ms >= self.quiet_time_ms(stored) / QUIET;
+            let is_free = has_recovered || self.absent_ms >= self.patience_ms;
+            let (other, ..) = self.slowest().filter(|_| is_free)?;
+            let state = if has_recovered { "has recovered" } else { "is fenced" };
+            format!("it {state}, and broker {} is slow now", other.0)
         };
         let text = format!("broker {} is no longer sidelined: {why}", stored.broker.0);
         let action = Some(line(at, Stance::Did, text));
@@ -245,7 +282,7 @@ impl Judge {
                 Stance::Advises => "; `corelog config set broker all autopilot=on` sidelines it",
                 Stance::Declines | Stance::Did => "",
             };
-            Finding::fault("broker_slow", line.text, format!("{}{more}", evidence.remedy()))
+            Finding::fault(SLOW, line.text, format!("{}{more}", evidence.remedy()))
         };
         self.statements(image).into_iter().map(finding).collect()
     }

@@ -5,7 +5,7 @@ use std::ops::Range;
 use bytes::BufMut;
 use proptest::prelude::*;
 
-use super::{Effort, Judge, Recent, Timings, WATCHED};
+use super::{Effort, Judge, Recent, Timings, WATCHED, sidelined_in};
 use crate::autopilot::history::Stance;
 use crate::autopilot::settings::MODE;
 use crate::id::{Instant, Now, Timestamp};
@@ -147,7 +147,10 @@ impl Model {
     }
 
     fn stances(&self) -> Vec<Stance> {
-        assert_eq!(self.judge.findings(&self.image).len(), self.judge.lines(&self.image).len());
+        let findings = self.judge.findings(&self.image);
+        let named = findings.iter().find_map(|one| sidelined_in(one.kind, &one.problem));
+        assert_eq!(named, self.image.sidelined());
+        assert_eq!(findings.len(), self.judge.lines(&self.image).len());
         self.judge.lines(&self.image).iter().map(|line| line.stance).collect()
     }
 }
@@ -325,4 +328,33 @@ fn two_brokers_cannot_tell_whose_responses_are_late() {
     model.machines[0].delay = 800;
     model.run(60);
     assert!(model.log.is_empty(), "{:?}", model.log);
+}
+
+#[test]
+fn a_broker_that_is_often_fenced_is_sidelined_until_it_stays_away() {
+    let mut model = Model::new(5, 7);
+    model.run(10);
+    model.machines[0].delay = 800;
+    for round in 0..40 {
+        // Its controller loses the lease as often.
+        model.judge.on_leading(Instant(model.ms * 1_000));
+        for (is_fenced, seconds) in [(false, 4), (true, 1)] {
+            model.register(0, 1, is_fenced);
+            model.run(seconds);
+        }
+        assert!(round < 5 || model.sidelined() == Some(0), "{round}: {:?}", model.log);
+    }
+    assert!((55..65).contains(&model.until(None)));
+}
+
+#[test]
+fn slowness_that_follows_the_leaderships_moves_them_ever_more_rarely() {
+    let mut model = Model::new(3, 7);
+    model.run(10);
+    for _ in 0..3_600 {
+        let leader = usize::from(model.sidelined() == Some(0));
+        (model.machines[leader].write, model.machines[1 - leader].write) = (300, 2);
+        model.run(1);
+    }
+    assert!(model.log.iter().filter(|it| it.contains("no longer")).count() < 25, "{:?}", model.log);
 }

@@ -22,7 +22,7 @@ pub struct Timings {
 pub struct Effort {
     /// The microseconds of a durable write beyond what its size explains; `None` without writes.
     pub write_us: Option<u32>,
-    /// Bytes per second that are written or consumed. A request counts as a few kilobytes.
+    /// Bytes per second that are written or read. A request counts as a few kilobytes.
     pub traffic: u64,
     /// Whether any replica lacks committed records.
     pub is_catching_up: bool,

@@ -96,9 +96,12 @@ fn hidden_configs(survey: &Survey) -> Option<Finding> {
 /// How the replicas on these brokers return. Only a broker that is down needs a start.
 fn restore(survey: &Survey, brokers: &BTreeSet<i32>) -> String {
     let responds = |id: &i32| survey.brokers.get(id).is_some_and(|one| one.report.is_ok());
-    let others = brokers.iter().copied().filter(|id| !disks::is_full(survey, *id));
+    let slow = survey.sidelined().filter(|id| brokers.contains(id));
+    let others =
+        brokers.iter().copied().filter(|id| !disks::is_full(survey, *id) && slow != Some(*id));
     let (running, down): (Vec<i32>, Vec<i32>) = others.partition(responds);
     let mut steps = Vec::from_iter(disks::remedy(survey, brokers.iter().copied()));
+    steps.extend(slow.map(|id| format!("repair broker {id}, which is sidelined as slow")));
     if !down.is_empty() {
         steps.push(format!("start broker {}", ids(down)));
     }

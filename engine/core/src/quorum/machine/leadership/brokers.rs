@@ -89,7 +89,7 @@ impl Leadership {
                     self.reports.retain(|id, _| self.pipeline.image().broker(*id).is_some());
                 }
             }
-            self.judge.on_report(id, &heartbeat.timings, now);
+            cx.node.judge.on_report(id, &heartbeat.timings, now);
             if self.fitness.on_heartbeat(broker, &heartbeat.fitness, session_ms, now) {
                 let has_unfit = self.fitness.reports().has_work();
                 self.tasks.on_fitness(has_unfit, self.pipeline.image(), cx.settings, now);

@@ -79,7 +79,7 @@ impl Leadership {
                 description.autopilot = (Settings::of(self.pipeline.image()), lines);
                 let (findings, now) = (&mut description.findings, cx.now.instant);
                 self.comparisons.add_findings(findings, now);
-                findings.add_all(self.judge.findings(self.pipeline.image()).into_iter());
+                findings.add_all(cx.node.judge.findings(self.pipeline.image()).into_iter());
                 self.sessions.add_findings(findings, self.pipeline.image(), now);
                 let autopilots = self.rounds.findings.iter().chain(&self.spares.finding);
                 autopilots.for_each(|finding| findings.add(finding.clone()));

@@ -11,7 +11,7 @@ impl Leadership {
         if !self.has_room() {
             return;
         }
-        let Some(ruling) = self.judge.review(self.pipeline.image(), cx.now) else { return };
+        let Some(ruling) = cx.node.judge.review(self.pipeline.image(), cx.now) else { return };
         for text in ruling.warnings {
             cx.notice(ControllerNotice::Slowness(Severity::Warning, text));
         }
@@ -24,13 +24,8 @@ impl Leadership {
                 line
             })
         });
-        let mut lines = self.judge.lines(self.pipeline.image());
+        let mut lines = cx.node.judge.lines(self.pipeline.image());
         lines.extend(action);
         self.history.update(Source::Slowness, lines);
-    }
-
-    /// The number of brokers that are slow or sidelined.
-    pub(in crate::quorum::machine) fn slow_brokers(&self) -> usize {
-        self.judge.lines(self.pipeline.image()).len()
     }
 }
