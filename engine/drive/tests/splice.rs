@@ -88,6 +88,29 @@ fn no_shard_keeps_an_unused_or_removed_file_open() {
 }
 
 #[test]
+fn no_shard_sends_the_old_file_of_a_partition_that_has_returned() {
+    let dir = TestDir::new();
+    let broker = Broker::start(settings(dir.path(), 2));
+    let mut clients = [0, 1].map(|shard| Client::connect_to_shard(broker.address(), shard));
+    let partition = partition(clients[0].create("returned", 1), 0);
+    let path = segment(&dir, partition);
+    for byte in [7, 8] {
+        fs::create_dir_all(path.parent().expect("a directory's file")).expect("a directory");
+        fs::write(&path, [byte; 4096]).expect("a file");
+        for client in &mut clients {
+            assert!(client.ask(&file_body(partition, 0, 0, 100)).expect("sent") == [byte; 100]);
+        }
+        if byte == 7 {
+            // With another name, the old file does not look removed.
+            fs::hard_link(&path, dir.path().join("backup")).expect("a link");
+            clients[0].delete(partition.topic);
+            let topic = dir.path().join("topics").join(partition.topic.to_string());
+            eventually("the topic is removed", || !topic.exists());
+        }
+    }
+}
+
+#[test]
 fn ranges_are_sent_whole_from_any_position() {
     let dir = TestDir::new();
     let broker = Broker::start(settings(dir.path(), 1));

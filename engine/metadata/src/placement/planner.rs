@@ -25,8 +25,8 @@ struct Limit {
     sum: u64,
 }
 
-/// The second limit applies just after a plan, so that a correction ends well below the load that
-/// starts the next.
+/// The second limit applies just after a plan, so that a correction ends below the load that starts
+/// the next.
 const TO_BEGIN: Limit = Limit { percent: 120, rounds: 3, sum: 60 };
 const TO_GO_ON: Limit = Limit { percent: 112, rounds: 2, sum: 25 };
 
@@ -164,7 +164,8 @@ impl Planner {
             let is_high = is_busy(&report) && report.load > percent(mean, limit.percent);
             let excesses = last.map_or(0, |last| last.excesses).saturating_add(1);
             let excesses = if is_high { excesses } else { 0 };
-            let sum = last.map_or(0, |last| last.sum) + 100 * report.load / mean.max(1);
+            let recent = past.filter(|past| past.round + REST >= round);
+            let sum = recent.map_or(0, |past| past.sum) + 100 * report.load / mean.max(1);
             let sum = sum.saturating_sub(limit.percent).min(limit.sum);
             *past = Some(Past { round, load: report.load, excesses, sum });
             report.load = last.map_or(report.load, |last| last.load.midpoint(report.load));

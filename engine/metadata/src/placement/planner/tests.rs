@@ -233,8 +233,15 @@ fn a_settled_broker_moves_nothing_on_a_noisy_machine() {
 
 #[test]
 fn a_slight_excess_is_relieved_within_a_minute() {
-    let mut broker = Broker::of(&[&[25, 25, 13], &[25, 12]]);
-    assert_eq!((broker.percent_of_mean(), broker.run(MINUTE)), (126, 1));
+    for lost_rounds in [0, 1] {
+        let mut broker = Broker::of(&[&[25, 25, 13], &[25, 12]]);
+        assert_eq!(broker.percent_of_mean(), 126);
+        let moves = (0..MINUTE / 5).map(|_| {
+            broker.round += lost_rounds;
+            broker.run(5 - lost_rounds)
+        });
+        assert_eq!(moves.sum::<usize>(), 1, "{lost_rounds} of five rounds are lost");
+    }
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use corelog_core::id::{ProducerEpoch, ProducerId};
+use corelog_core::id::{ProducerEpoch, ProducerId, TopicId};
 use corelog_core::record::{BatchBuilder, Codec, NewRecord, Sequence};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::api_versions::ApiVersionsRequest;
@@ -33,6 +33,21 @@ fn start(directory: &Directory, settings: &[&str]) -> Watched {
     let watched = Watched::start(directory, &[&own, settings].concat());
     watched.ask("topic create t --partitions 2");
     watched
+}
+
+/// A shard on each of two cores; `None` if the machine has only one.
+fn start_on_two_cores(directory: &Directory) -> Option<(Watched, [usize; 2])> {
+    let allowed = sched_getaffinity(None).expect("cores");
+    let mut cores = (0..CpuSet::MAX_CPU).filter(|core| allowed.is_set(*core));
+    let (Some(first), Some(second)) = (cores.next(), cores.next()) else {
+        eprintln!("skipped: it needs two cores");
+        return None;
+    };
+    let settings = [&SMALL[..], &["http.listener=127.0.0.1:0"]].concat();
+    let cores = format!("{first},{second}");
+    let mut broker = BrokerProcess::start_on_cores(directory, &cores, &settings);
+    let http = broker.logged_after("metrics and health are at http://");
+    Some((Watched { broker, http }, [first, second]))
 }
 
 fn by_shard(watched: &Watched, metric: &str) -> [f64; 2] {
@@ -227,16 +242,8 @@ fn a_moved_connection_still_counts_for_its_address() {
 
 #[test]
 fn other_connections_leave_the_core_of_a_pinned_topic() {
-    let allowed = sched_getaffinity(None).expect("cores");
-    let mut cores = (0..CpuSet::MAX_CPU).filter(|core| allowed.is_set(*core));
-    let (Some(first), Some(second)) = (cores.next(), cores.next()) else {
-        return eprintln!("skipped: it needs two cores");
-    };
-    let (directory, cores) = (Directory::new(), format!("{first},{second}"));
-    let settings = [&SMALL[..], &["http.listener=127.0.0.1:0"]].concat();
-    let mut broker = BrokerProcess::start_on_cores(&directory, &cores, &settings);
-    let http = broker.logged_after("metrics and health are at http://");
-    let watched = Watched { broker, http };
+    let directory = Directory::new();
+    let Some((watched, [_, second])) = start_on_two_cores(&directory) else { return };
     watched.ask(&format!("topic create t --config pinned.cores={second}"));
     let mut producer = Producer::new(&watched, 1);
     let mut others: Vec<_> =
@@ -248,6 +255,29 @@ fn other_connections_leave_the_core_of_a_pinned_topic() {
         }
         by_shard(&watched, "corelog_connections") == [16.0, 1.0]
     });
+}
+
+#[test]
+fn a_shard_closes_the_files_of_a_log_that_it_hands_over() {
+    let directory = Directory::new();
+    let Some((watched, [first, second])) = start_on_two_cores(&directory) else { return };
+    watched.ask(&format!("topic create t --config pinned.cores={first}"));
+    // The handover writes these records to their segment.
+    Producer::new(&watched, 1).produce([0; ROUND]);
+    let before = by_shard(&watched, "corelog_shard_partitions");
+    watched.ask(&format!("topic alter t --config pinned.cores={second}"));
+    let has_segment_open = || {
+        let all = std::fs::read_dir(format!("/proc/{}/fd", watched.broker.pid())).expect("it runs");
+        let files = all.flatten().filter_map(|entry| std::fs::read_link(entry.path()).ok());
+        let mut names = files.map(|file| file.to_string_lossy().into_owned());
+        let metadata = TopicId::METADATA.to_string();
+        names.any(|it| it.contains("/topics/") && it.ends_with(".log") && !it.contains(&metadata))
+    };
+    let deadline = Instant::now() + Duration::from_secs(100);
+    while by_shard(&watched, "corelog_shard_partitions")[1] == before[1] || has_segment_open() {
+        assert!(Instant::now() < deadline, "never: the log has moved, and its segment is closed");
+        thread::sleep(Duration::from_millis(50));
+    }
 }
 
 #[test]
