@@ -22,7 +22,7 @@ use crate::id::{BrokerEpoch, DirectoryIndex, PartitionIndex, ShardId, TopicParti
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::metadata::{Image, Topic};
 
-pub use anchors::{Anchors, recorded_directory};
+pub use crate::metadata::recorded::{Anchors, recorded_directory};
 pub use assignment::{Slot, assign};
 pub use owners::{DefaultOwners, Owners};
 pub use shard_map::ShardMap;

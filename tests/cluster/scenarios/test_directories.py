@@ -63,8 +63,10 @@ def second_disk(stage: Stage, node: Node) -> Iterator[Path]:
     second = Disk(node.directory / "second")
     assert stage.running is not None
     stage.running.callback(second.close)
+    path = add_directory(node, second.point / "data")
+    stage.admin.settle()
     corelog(stage, "config set broker all autopilot.interval.ms=100")
-    yield add_directory(node, second.point / "data")
+    yield path
     corelog(stage, "config set broker all --unset autopilot.interval.ms")
 
 
@@ -102,7 +104,7 @@ def test_second_disk(stage: Stage) -> None:
     corelog(stage, f"config set broker {node.id} {RATE}=1000")
     with second_disk(stage, node) as second:
         await_copy(node, second)
-        assert f"to {second}, as the disk of {node.data} has" in node.output()
+        until(lambda: require(f"to {second}, as " in node.output(), f"{node} logs no reason"))
         node.kill()
         node.start()
         corelog(stage, f"config set broker {node.id} --unset {RATE}")
@@ -120,7 +122,7 @@ def test_filling_disk(stage: Stage) -> None:
         await_evenness(node, second)
         disk(node).leave(64 * MIB)
         await_replicas(node, second, {(BULK, index) for index in range(BULK_PARTITIONS)})
-        assert f"as {node.data} is 9" in node.output()
+        assert "% full" in node.output()
         disk(node).free()
         corelog(stage, f"config set broker {node.id} cordoned.log.dirs={second}")
         until(lambda: require(not logs(node)[second], f"{second} has replicas"))

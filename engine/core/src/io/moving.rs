@@ -21,6 +21,8 @@ pub enum MoveStep {
     Index(SegmentId, Bytes),
     /// Remove a segment that the log has no more.
     Remove(SegmentId),
+    /// Make the copy durable so far, so that little is left for the handover.
+    Sync,
     /// The copy is whole, and this log: make it durable. It is served once the metadata say so.
     Handover(Box<LogImage>, LeaderEpoch),
     /// The log is written again, so the copy is no longer whole.

@@ -50,9 +50,11 @@ pub(crate) struct Anchoring {
     /// The anchors of the durable metadata, and those of the update that is being stored.
     durable: Arc<Anchors>,
     storing: Option<Arc<Anchors>>,
-    /// The anchors that the registration file must have, and whether it has them.
+    /// The anchors that the registration file must have, whether it may lack one, and those that it
+    /// may have besides.
     wanted: Anchors,
-    is_written: bool,
+    lacks_anchor: bool,
+    surplus: Anchors,
 }
 
 impl Anchoring {
@@ -70,7 +72,8 @@ impl Anchoring {
             wanted: Anchors::clone(&durable),
             durable,
             storing: None,
-            is_written: true,
+            lacks_anchor: false,
+            surplus: Anchors::new(),
         }
     }
 
@@ -85,12 +88,12 @@ impl Anchoring {
 
     /// The anchors that the registration file has yet to get.
     pub(crate) fn unwritten(&self) -> Option<&Anchors> {
-        (!self.is_written).then_some(&self.wanted)
+        (self.lacks_anchor || !self.surplus.is_empty()).then_some(&self.wanted)
     }
 
     /// The file has them durably.
     pub(crate) fn on_written(&mut self) {
-        self.is_written = true;
+        (self.lacks_anchor, self.surplus) = (false, Anchors::new());
     }
 
     /// Whether this call was an assignment. Its answer tells nothing that the metadata do not.
@@ -110,6 +113,7 @@ impl Anchoring {
             && epochs(applied) == epochs(latest)
             && !self.storing.as_ref().unwrap_or(&self.durable).contains_key(&partition)
             && !self.expected.contains_key(&partition)
+            && self.unwritten().is_none()
     }
 
     /// Asks the controller to record the move of a [settled](Self::is_settled) replica.
@@ -158,7 +162,11 @@ impl Anchoring {
             }
         }
         self.want(&anchors);
-        if !self.is_written {
+        // The end of an anchor holds up nothing else, as the disk may be too full for the file.
+        let misleads = |(one, id): (&TopicPartition, &DirectoryId)| {
+            self.place(new, *one).is_some_and(|recorded| recorded != *id)
+        };
+        if self.lacks_anchor || self.surplus.iter().any(misleads) {
             return false;
         }
         anchors.retain(|one, id| self.place(new, *one).is_some_and(|recorded| recorded != *id));
@@ -192,7 +200,9 @@ impl Anchoring {
 
     fn want(&mut self, anchors: &Anchors) {
         if self.wanted != *anchors {
-            (self.wanted, self.is_written) = (anchors.clone(), false);
+            let old = std::mem::replace(&mut self.wanted, anchors.clone());
+            self.lacks_anchor |= anchors.iter().any(|(one, id)| old.get(one) != Some(id));
+            self.surplus.extend(old.into_iter().filter(|(one, id)| anchors.get(one) != Some(id)));
         }
     }
 
@@ -294,6 +304,10 @@ mod tests {
             machine.on_stored();
             assert_eq!(machine.anchors().get(&PARTITION), after.as_ref(), "{row:?}");
             assert_eq!(machine.unwritten().is_some(), during != after, "{row:?}");
+            if machine.unwritten().is_some() {
+                assert!(machine.admit((&new, &new), &Redirected::new(), cx), "{row:?}");
+                assert!(!machine.admit((&new, &image(&[C])), &Redirected::new(), cx), "{row:?}");
+            }
             machine.advance(new.version(), &[Health::Online; 3], cx);
             let told = cx.fx.messages.iter().filter_map(|(_, message)| match message {
                 Message::MoveCommit(MoveCommit::Verdict(verdict)) => Some(*verdict),

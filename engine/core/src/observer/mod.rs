@@ -145,13 +145,16 @@ impl Observer {
         &mut self,
         (owner, partition): (ShardId, TopicPartition),
         to: Option<DirectoryIndex>,
-        publisher: &Publisher,
+        (publisher, partitions): (&Publisher, &Partitions),
         cx: &mut Context<'_>,
     ) {
         let (replica, latest) =
             ((partition, cx.placement.directory_of(owner)), self.store.latest());
         let is_ready = self.is_running()
             && self.active_controller().is_some()
+            // The record could not be stored, and there is no way back once that has begun.
+            && !self.store.is_retrying()
+            && !partitions.storage().is_out_of_space()
             && !cx.is_fenced
             && cx.placement.broker_epoch() == cx.broker_epoch
             && self.anchoring.is_settled(replica, publisher.applied(), latest);

@@ -158,6 +158,11 @@ impl Store {
         self.update.is_none()
     }
 
+    /// Whether a write has been refused, and waits to be tried again.
+    pub(super) fn is_retrying(&self) -> bool {
+        self.retry.until().is_some()
+    }
+
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         if self.is_idle() { self.snapshots.next_deadline() } else { self.retry.until() }
     }

@@ -56,7 +56,7 @@ impl Shard {
         };
         let both = self.observer.as_mut().zip(self.publisher.as_ref());
         let (observer, publisher) = both.expect("shard 0 of a broker in a cluster");
-        observer.on_move((from, partition), to, publisher, cx);
+        observer.on_move((from, partition), to, (publisher, &self.partitions), cx);
     }
 
     /// In a cluster, a shard that skips versions of the metadata may also see another directory if

@@ -97,6 +97,8 @@ enum Awaits {
     Removal,
     /// A change of a file.
     Change,
+    /// A barrier before the last.
+    Sync,
     /// The barrier behind all of them; then it is this log.
     Barrier(Box<Adopted>),
     Manifest,
@@ -142,6 +144,8 @@ impl Arrivals {
     ) -> Option<ArrivalAction> {
         let (mut awaits, mut action) = (Awaits::Change, None);
         let is_whole = matches!(step, MoveStep::Handover(..));
+        let mut file_action = None;
+        let mut change = |wanted| file_action = Some(wanted);
         match (step, self.refuses_copies(view)) {
             (MoveStep::Abort, _) => return self.drop_arrival(from, partition),
             (_, Some(why)) => {
@@ -161,18 +165,14 @@ impl Arrivals {
                     (vec![SlabSlice::padded(&bytes, PADDING)], Durability::AtBarrier);
                 cx.fx.segments.push(WriteSegment { id, segment, at, bytes, durability, reach: at });
             }
-            (MoveStep::Truncate(file, len), _) => {
-                view.change_copy(partition, FileAction::Truncate(file, len), cx);
-            }
+            (MoveStep::Truncate(file, len), _) => change(FileAction::Truncate(file, len)),
             (MoveStep::Index(file, bytes), _) => {
-                view.change_copy(
-                    partition,
-                    FileAction::WriteIndex(file, Pages { at: 0, bytes }),
-                    cx,
-                );
+                change(FileAction::WriteIndex(file, Pages { at: 0, bytes }));
             }
-            (MoveStep::Remove(file), _) => {
-                view.change_copy(partition, FileAction::RemoveSegment(file), cx);
+            (MoveStep::Remove(file), _) => change(FileAction::RemoveSegment(file)),
+            (MoveStep::Sync, _) => {
+                awaits = Awaits::Sync;
+                change(FileAction::Barrier);
             }
             (MoveStep::Reopen, _) => {
                 awaits = Awaits::Manifest;
@@ -181,9 +181,10 @@ impl Arrivals {
             (MoveStep::Handover(log, epoch), _) => {
                 let adopted = Adopted { log: *log, epoch, ..self.empty_log(partition) };
                 awaits = Awaits::Barrier(Box::new(adopted));
-                view.change_copy(partition, FileAction::Barrier, cx);
+                change(FileAction::Barrier);
             }
         }
+        file_action.into_iter().for_each(|wanted| view.change_copy(partition, wanted, cx));
         let arrival = self.copies.get_mut(&partition).filter(|arrival| arrival.from == from);
         let arrival = arrival.expect("a step goes to the shard on which its move began");
         (arrival.awaits, arrival.is_whole) = (awaits, is_whole);
@@ -226,7 +227,7 @@ impl Arrivals {
     ) -> Option<ArrivalAction> {
         let arrival = self.copies.get_mut(&of)?;
         match (std::mem::replace(&mut arrival.awaits, Awaits::Manifest), outcome) {
-            (Awaits::Barrier(_), Outcome::Failed(failure)) => {
+            (Awaits::Sync | Awaits::Barrier(_), Outcome::Failed(failure)) => {
                 cx.notice(Notice::DirectoryOffline(FileName::Directory, *failure));
                 return Some(ArrivalAction::GoOffline);
             }

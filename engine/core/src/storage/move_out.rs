@@ -210,6 +210,8 @@ impl Departures {
                 self.abort_move(current, view, cx);
             } else if view.log(current.slot).is_none() || !view.can_move_to(current.to) {
                 self.fail_move(current, "it is offline, or a directory is".to_owned(), view, cx);
+            } else if let Some(why) = self.why_hopeless(&current) {
+                self.fail_move(current, why.to_owned(), view, cx);
             } else if view.is_disk_full && view.flusher.settling.contains(&current.slot) {
                 self.fail_move(
                     current,
@@ -424,7 +426,7 @@ impl Departures {
         cx: &mut Context<'_>,
     ) {
         current.ask(MoveStep::Abort, cx);
-        if current.attempts.has_failed() {
+        if current.attempts.failed() > 0 {
             // The next move does not wait for this one's next attempt.
             self.pause = Some(cx.now.instant);
         }

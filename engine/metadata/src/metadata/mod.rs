@@ -48,6 +48,7 @@ pub mod name;
 pub mod placer;
 pub mod quotas;
 pub mod record;
+pub mod recorded;
 pub mod refusal;
 pub mod registration;
 pub mod replay;

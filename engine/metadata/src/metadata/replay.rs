@@ -8,8 +8,8 @@ use bytes::Bytes;
 use crate::file::SnapshotId;
 use crate::id::TopicPartition;
 use crate::metadata::record::{BrokerId, DirectoryId, Record};
+use crate::metadata::recorded::{is_assigned, recorded_directory};
 use crate::metadata::{Image, batch, snapshot};
-use crate::placement::{MIGRATING, UNASSIGNED, recorded_directory};
 use crate::record::BatchHeader;
 
 /// Committed metadata, and the image that they follow.
@@ -110,8 +110,8 @@ impl Replay {
             _ => return None,
         };
         let id = *directories.get(replicas.iter().position(|id| *id == self.broker)?)?;
-        let is_new = ![MIGRATING, UNASSIGNED].contains(&id)
-            && recorded_directory(before, self.broker, partition) != Some(id);
+        let is_new =
+            is_assigned(id) && recorded_directory(before, self.broker, partition) != Some(id);
         (is_new && self.earlier_directories(partition).next().is_some()).then_some((partition, id))
     }
 

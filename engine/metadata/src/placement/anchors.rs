@@ -4,27 +4,11 @@
 //! A controller may commit the assignment of a move that the broker has given up, or has lost in a
 //! crash. The log is then *anchored* where it is, until the controller's record is true again.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::id::TopicPartition;
-use crate::metadata::record::{BrokerId, DirectoryId};
-use crate::metadata::{Delta, Image};
-use crate::placement::{DefaultOwners, NO_DIRECTORY, Placement};
-
-/// The directory in which each anchored replica is.
-pub type Anchors = BTreeMap<TopicPartition, DirectoryId>;
-
-/// The directory that the metadata name for a broker's replica, if they name one.
-#[must_use]
-pub fn recorded_directory(
-    image: &Image,
-    broker: BrokerId,
-    partition: TopicPartition,
-) -> Option<DirectoryId> {
-    let mut replicas = image.topic_by_id(partition.topic)?.replicas(partition.index);
-    replicas.find(|(id, _)| *id == broker)?.1.filter(|id| !NO_DIRECTORY.contains(id))
-}
+use crate::metadata::Delta;
+use crate::metadata::recorded::Anchors;
+use crate::placement::{DefaultOwners, Placement};
 
 impl Placement {
     /// The replicas that are not where the metadata say.

@@ -9,9 +9,10 @@ use std::sync::Arc;
 
 use crate::id::{DirectoryIndex, PartitionIndex, ShardId, TopicId, TopicPartition};
 use crate::metadata::delta::{Change, Fate};
+use crate::metadata::recorded::Anchors;
 use crate::metadata::{Delta, Topic};
 use crate::placement::even::{Place, Tally, spread};
-use crate::placement::{Anchors, Location, Placement, turn};
+use crate::placement::{Location, Placement, turn};
 use crate::sorted::Sorted;
 
 /// The owners of a broker's logs, as one shard knows them. Cheap to clone.

@@ -40,6 +40,8 @@ pub(crate) enum Readiness {
 #[derive(Debug, Default)]
 pub(super) struct Attempts {
     readiness: Readiness,
+    /// Whether most of the copy is durable, so that the pause does not last for its sync.
+    is_synced: bool,
     /// Until when the log may pause without a further question to shard 0.
     cleared_until: Option<Instant>,
     /// When a paused log that is still busy is served again.
@@ -48,8 +50,8 @@ pub(super) struct Attempts {
 }
 
 impl Attempts {
-    pub(super) fn has_failed(&self) -> bool {
-        self.failed > 0
+    pub(super) fn failed(&self) -> u32 {
+        self.failed
     }
 }
 
@@ -75,6 +77,9 @@ impl Departures {
             if current.attempts.readiness == Readiness::Needed {
                 self.pause = Some(now.plus_ms(CHECK_MS));
                 return;
+            }
+            if !std::mem::replace(&mut current.attempts.is_synced, true) {
+                return current.ask(MoveStep::Sync, cx);
             }
             if current.attempts.cleared_until.take().is_none_or(|until| until < now) {
                 current.is_waiting = true;

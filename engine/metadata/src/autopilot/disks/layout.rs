@@ -334,7 +334,7 @@ impl Layout {
                     _ if lack == 0 || source.is_within(stop) && target.is_within(stop) => continue,
                     _ => (excess.min(lack), source.most_to(target)),
                 };
-                let limits = self.limits((from, to), &higher);
+                let limits = self.limits(goal, (from, to), &higher);
                 self.looks = self.looks.checked_sub(self.directories[from].movable.len())?;
                 if let Some(at) = self.choose(goal, from, (wanted, most), limits) {
                     return Some(self.carry_out(at, from, to));
@@ -348,6 +348,7 @@ impl Layout {
     /// levels of bytes and of load, if those are higher goals.
     fn limits(
         &self,
+        goal: Goal,
         (from, to): (usize, usize),
         higher: &[Option<Vec<(usize, Level)>>; 2],
     ) -> Option<(u64, u64)> {
@@ -361,11 +362,13 @@ impl Layout {
                 })
             });
         let target = self.space(to);
-        // Within a file system, only the copy needs room.
-        match self.directories[from].space == self.directories[to].space {
-            true => Some((target.free / 2, load)),
-            false => (target.headroom() > 0).then(|| (bytes.min(target.headroom()), load)),
+        let is_shared = self.directories[from].space == self.directories[to].space;
+        if is_shared && goal == Goal::Cordon {
+            // Only the copy needs room, and the operator wants it made.
+            return Some((target.free / 2, load));
         }
+        let bytes = if is_shared { u64::MAX } else { bytes };
+        (target.headroom() > 0).then(|| (bytes.min(target.headroom()), load))
     }
 
     /// The heaviest replica of at most the `wanted` weight, or else the lightest of at most `most`.

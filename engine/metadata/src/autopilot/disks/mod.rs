@@ -29,6 +29,9 @@ const PLANNED: usize = 128;
 /// Rounds after which the rest of a plan is dropped, as its figures are too old.
 const PLAN_ROUNDS: u32 = 10;
 
+/// Rounds without a possible move after which a goal that has begun counts as near enough.
+const STUCK_ROUNDS: u32 = 20;
+
 impl Goal {
     /// The rounds in a row in which it must have been missed before anything moves.
     fn patience(self) -> u32 {
@@ -110,7 +113,9 @@ struct Pursuit {
     missed: u32,
     /// Whether replicas have moved for it since it was last met.
     has_begun: bool,
-    /// Whether the log has said since then that no replica can.
+    /// The plans in a row that have found none.
+    stuck: u32,
+    /// Whether the log has said since then that no replica can move.
     is_told: bool,
 }
 
@@ -192,7 +197,8 @@ impl DiskBalancer {
                 break;
             }
             let pursuit = &mut self.pursuits[goal as usize];
-            pursuit.has_begun = !next.is_empty();
+            pursuit.stuck = if next.is_empty() { pursuit.stuck.saturating_add(1) } else { 0 };
+            pursuit.has_begun = !next.is_empty() || has_begun && pursuit.stuck < STUCK_ROUNDS;
             if let Some(current) = next.pop_front() {
                 self.plan =
                     Some(Plan { goal, cause, current, next, rounds: 0, is_cancelled: false });
@@ -241,7 +247,8 @@ impl DiskBalancer {
         }
         let Step { from, to, replica } = plan.current;
         let (source, target) = (layout.percent_used(from), layout.percent_used(to));
-        let is_filling = target.is_none_or(|used| used >= FILLING_PERCENT) && target > source;
+        let is_filling = target.is_none_or(|used| used >= FILLING_PERCENT)
+            && (target > source || target == source && plan.goal != Goal::Cordon);
         let holds_up_relief =
             plan.goal != Goal::Space && layout.worst(Goal::Space, false).is_some() && {
                 self.movable.add_to(layout, report, facts);
@@ -249,6 +256,7 @@ impl DiskBalancer {
             };
         plan.is_cancelled = facts.settings.mode != Mode::On
             || facts.cordoned.contains(&to)
+            || facts.is_held(replica.partition)
             || is_filling
             || holds_up_relief;
         plan.is_cancelled.then_some(Order::Cancel(replica.partition))

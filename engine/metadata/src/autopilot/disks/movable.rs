@@ -48,10 +48,15 @@ impl Facts<'_> {
                 && state.adding.is_empty()
                 && state.removing.is_empty()
         });
-        is_steady
-            && may_balance(topic)
-            && image.pins().of(topic.id).is_none()
-            && self.directory_of(partition) == Some(directory)
+        is_steady && !self.is_held(partition) && self.directory_of(partition) == Some(directory)
+    }
+
+    /// Whether its topic is pinned or has opted out, or the replica is about to leave the broker.
+    pub(super) fn is_held(&self, partition: TopicPartition) -> bool {
+        let (image, broker) = (self.placement.image(), self.placement.broker());
+        image.topic_by_id(partition.topic).is_some_and(|topic| !may_balance(topic))
+            || image.pins().of(partition.topic).is_some()
+            || image.partition(partition).is_some_and(|state| state.removing.contains(&broker))
     }
 }
 

@@ -189,7 +189,6 @@ fn random_model(seed: u64) -> Model {
 
 #[test]
 fn disks_even_out_with_few_bytes_moved_and_then_rest() {
-    let (mut worst_ratio, mut worst_cost) = (0f64, 0f64);
     for seed in 0..36 {
         let mut model = random_model(seed);
         let disks = 0..model.capacities.len();
@@ -203,8 +202,7 @@ fn disks_even_out_with_few_bytes_moved_and_then_rest() {
         let least: u64 = disks.map(|at| before[at].saturating_sub(model.used(at))).sum();
         let moved: u64 = model.moved.iter().map(|at| model.logs[*at].bytes).sum();
         let cost = moved as f64 / least.max(1) as f64;
-        assert!(ratio <= 1.1 && cost <= 1.3, "seed {seed}: {ratio}, {cost}");
-        (worst_ratio, worst_cost) = (worst_ratio.max(ratio), worst_cost.max(cost));
+        assert!(ratio <= 1.05 && cost <= 1.01, "seed {seed}: {ratio}, {cost}");
         let (moves, mut random) = (model.moved.len(), Random(seed));
         assert_eq!(BTreeSet::from_iter(&model.moved).len(), moves, "seed {seed}");
         // The rests are over, and every log loses some of its bytes.
@@ -213,7 +211,6 @@ fn disks_even_out_with_few_bytes_moved_and_then_rest() {
         model.run(25);
         assert_eq!(model.moved.len(), moves, "seed {seed}: {:?}", model.lines);
     }
-    println!("the fullest disk against its share: {worst_ratio:.3}; bytes moved: {worst_cost:.3}");
 }
 
 #[test]
@@ -239,6 +236,13 @@ fn each_goal_waits_for_its_rounds_and_stops_in_its_band() {
         ("one large log", logs(1, 0, 40 * GIB, 0), apart, None, [1, 0]),
         ("large logs in one space", logs(40, 0, GIB, 0), shared, None, [40, 0]),
         ("small logs in one space", logs(600, 0, 1_000, 0), shared, Some(20), [330, 270]),
+        (
+            "a full space",
+            [logs(20, 0, 1_000, 0), logs(1, 1, 81 * GIB, 0)].concat(),
+            shared,
+            None,
+            [20, 1],
+        ),
         ("few logs", logs(8, 0, 1_000, 0), shared, None, [8, 0]),
         ("load", [logs(20, 0, GIB, CORE / 20), idle()].concat(), shared, Some(60), [11, 29]),
         ("little load", [logs(20, 0, GIB, CORE / 250), idle()].concat(), shared, None, [20, 20]),
@@ -300,8 +304,9 @@ fn a_rest_lasts_a_day_unless_the_disk_fills() {
 #[test]
 fn one_move_runs_at_a_time_and_is_cancelled_when_it_must_not_go_on() {
     type Change = fn(&mut Model);
-    let rows: [(&str, Change, bool); 5] = [
+    let rows: [(&str, Change, bool); 6] = [
         ("nothing", |_| {}, false),
+        ("an opt-out", |model| model.configure(TOPIC_BALANCE, "false"), true),
         ("a pause", |model| model.mode = Mode::Advise, true),
         ("a cordon", |model| model.cordoned = vec![id(1)], true),
         ("a filling target", |model| model.logs[40].bytes = 86 * GIB, true),
@@ -333,6 +338,21 @@ fn a_replica_whose_move_has_failed_is_not_tried_again_at_once() {
     assert_eq!(model.orders.len(), 2);
     model.run(2);
     assert_eq!(model.orders.len(), 3);
+}
+
+#[test]
+fn a_relief_goes_on_after_rounds_in_which_nothing_could_move() {
+    let mut model = Model::new(&[100, 100], logs(86, 0, GIB, 0));
+    model.outcome = None;
+    model.run(1);
+    (0..2).for_each(|at| model.carry_out(partition(at), id(1)));
+    model.configure(TOPIC_BALANCE, "false");
+    assert_eq!(model.step(|balancer, facts| balancer.on_ended(None, facts)), None);
+    model.run(5);
+    model.configure(TOPIC_BALANCE, "true");
+    model.outcome = Some(Ok(()));
+    model.run(1);
+    assert_eq!(model.counts(), [80, 6]);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use crate::id::{BrokerEpoch, PartitionIndex, TopicId, TopicPartition};
 use crate::metadata::record::DirectoryId;
-use crate::placement::Anchors;
+use crate::metadata::recorded::Anchors;
 
 /// The version of the file. Any other is treated as a missing file.
 const VERSION: &str = "1";
