@@ -7,6 +7,13 @@ use super::rights;
 use crate::refusal::Refusal;
 use crate::severity::Severity;
 
+const MOVE_REFUSED: &str = "a move between directories is refused, as the metadata record none";
+const RAISE_VERSION: &str = "raise metadata.version to 3.7-IV2 or later";
+
+fn anchored(count: usize) -> String {
+    format!("{count} replicas stay in their directories after unfinished moves")
+}
+
 pub(super) fn words(_image: &Image, notice: &ObserverNotice) -> (Severity, Refusal) {
     let (severity, what, remedy) = match notice {
         ObserverNotice::NoController { controllers, last, failure, ms } => {
@@ -55,14 +62,8 @@ pub(super) fn words(_image: &Image, notice: &ObserverNotice) -> (Severity, Refus
             let remedy = "check that controller's log, and the network to it";
             (Severity::Warn, what, rights::remedy(failure, remedy))
         }
-        ObserverNotice::MoveRefused => {
-            let what = "a move between directories is refused, as the metadata record none";
-            (Severity::Warn, what.to_owned(), "raise metadata.version to 3.7-IV2 or later")
-        }
-        ObserverNotice::Anchored(count) => {
-            let what = format!("{count} replicas stay in their directories after unfinished moves");
-            (Severity::Info, what, "nothing to do")
-        }
+        ObserverNotice::MoveRefused => (Severity::Warn, MOVE_REFUSED.to_owned(), RAISE_VERSION),
+        ObserverNotice::Anchored(count) => (Severity::Info, anchored(*count), "nothing to do"),
         ObserverNotice::ForwardingFull(limit) => {
             let what = format!("{limit} admin requests wait for the controller; more are refused");
             (Severity::Warn, what, "check the active controller, or send fewer requests at once")
