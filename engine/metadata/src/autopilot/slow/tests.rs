@@ -256,7 +256,8 @@ proptest! {
             let delays = delays.into_iter().map(|(id, us)| (BrokerId(i32::from(id) % 6), us));
             let traffic = if most && ms % 4 == 0 { u64::MAX } else { traffic >> (ms % 64) };
             let effort = Some(Effort { write_us, traffic, is_catching_up: false });
-            let (timings, now) = (Timings { delays: delays.collect(), effort }, Instant(ms * 1_000));
+            let timings = Timings { delays: delays.collect(), effort };
+            let now = Instant(ms * 1_000);
             model.judge.on_report(BrokerId((ms / 450 % 4) as i32), &timings, now);
             let ruling = model.judge.review(&model.image, Now { instant: now, ..Now::default() });
             prop_assert!(ruling.is_some());
