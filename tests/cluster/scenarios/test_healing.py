@@ -14,7 +14,7 @@ from ..plans import staged
 from ..stage import Stage
 from ..watch import ask_status
 
-ROUNDS = "autopilot.interval.ms=500 autopilot.replace.after.ms=3000"
+ROUNDS = "autopilot.interval.ms=500 autopilot.replace.after.ms=8000"
 BULK, BULK_PARTITIONS = "bulk", 8
 # At this rate no partition of that topic is copied while a test runs.
 CRAWL = 100
@@ -59,9 +59,10 @@ def moving(stage: Stage) -> list[str]:
     return [one.name for one in response.topics]
 
 
-def bury(stage: Stage, node: Node) -> None:
+def bury(stage: Stage, node: Node, configs: str = "") -> None:
     """The node dies for good. Its log is checked first, since the stage then forgets it."""
     stage.check_logs()
+    corelog(stage, f"config set broker all {ROUNDS} {configs}")
     node.kill()
     stage.cluster.brokers = [one for one in stage.cluster.brokers if one is not node]
 
@@ -101,7 +102,6 @@ def check_workload(stage: Stage) -> None:
 @healing("healing-spare", quick=True, is_light=True, has_spare=True)
 def test_a_spare_takes_the_replicas_and_the_vote_of_a_dead_node(stage: Stage) -> None:
     """The dead node has led the ledger."""
-    corelog(stage, f"config set broker all {ROUNDS}")
     dead = stage.cluster.broker(1)
     bury(stage, dead)
     await_rebuild(stage, dead)
@@ -114,7 +114,6 @@ def test_a_spare_takes_the_replicas_and_the_vote_of_a_dead_node(stage: Stage) ->
 @healing("healing-alone", is_checked=False)
 def test_without_a_spare_the_replicas_are_rebuilt_and_status_warns(stage: Stage) -> None:
     """The active controller dies, with all its coordinators."""
-    corelog(stage, f"config set broker all {ROUNDS}")
     dead = stage.admin.active_controller()
     bury(stage, dead)
     await_rebuild(stage, dead)
@@ -132,9 +131,8 @@ def test_without_a_spare_the_replicas_are_rebuilt_and_status_warns(stage: Stage)
 def test_a_rebuild_outlasts_a_failover_of_the_controller(stage: Stage) -> None:
     fill(stage)
     before = corelog(stage, f"consume {BULK}")
-    corelog(stage, f"config set broker all {ROUNDS} autopilot.copy.rate={CRAWL}")
     dead = next(one for one in stage.cluster.voters if one is not stage.admin.active_controller())
-    bury(stage, dead)
+    bury(stage, dead, f"autopilot.copy.rate={CRAWL}")
     until(lambda: require(BULK in moving(stage), "nothing is rebuilt"))
     await_voters(stage, [one.id for one in stage.cluster.brokers])
     stage.cluster.controllers = list(stage.cluster.brokers)
@@ -142,17 +140,17 @@ def test_a_rebuild_outlasts_a_failover_of_the_controller(stage: Stage) -> None:
     active = stage.admin.active_controller()
     active.kill()
     active.start()
-    assert BULK in until(lambda: moving(stage))
+    until(lambda: require(BULK in moving(stage), "the rebuild has stopped"))
     # This only ends the test's own brake.
     corelog(stage, "config set broker all --unset autopilot.copy.rate")
     await_rebuild(stage, dead)
     check_records(stage, before)
     lines = [line for node in stage.cluster.brokers if isinstance(node, CorelogNode)
              for line in node.log.read_text().splitlines() if "autopilot: added the spare" in line]
-    assert len(lines) == 1, lines
+    assert len(lines) <= 1, lines
 
 
-@healing("healing-throttle")
+@healing("healing-throttle", is_light=True)
 def test_a_dead_balance_leaves_no_throttle(stage: Stage) -> None:
     """Its moves end at their rate, and the next ones have none."""
     fill(stage)

@@ -13,6 +13,9 @@ use crate::metadata::image::Reason;
 
 const SECOND_US: u64 = 1_000_000;
 
+/// A broker has a second of fetches in each second for so many shards.
+const SHARDS_PER_FETCH: u64 = 4;
+
 /// Under `autopilot.copy.rate`, a response has the bytes of this part of a second.
 const RESPONSES_PER_SECOND: u64 = 4;
 
@@ -37,7 +40,7 @@ impl Transfer {
     pub(super) fn add(&mut self, bytes: u64, gaining: Option<Reason>) {
         let weight = match gaining {
             None => 0,
-            Some(Reason::Repair | Reason::Disk) => 2,
+            Some(Reason::Repair | Reason::Disk) => 1,
             Some(_) => 4,
         };
         self.bytes += bytes;
@@ -46,9 +49,10 @@ impl Transfer {
     }
 
     /// The microseconds that it uses up. A long wait says nothing about the work.
-    fn cost(&self, now: Instant, rate: Option<u64>) -> u64 {
-        let elapsed = now.0.saturating_sub(self.sent.0).min(SECOND_US);
-        let by_time = elapsed.saturating_mul(self.weighted) / self.bytes.max(1);
+    fn cost(&self, rate: Option<u64>, cx: &Context<'_>) -> u64 {
+        let elapsed = cx.now.instant.0.saturating_sub(self.sent.0).min(SECOND_US);
+        let fetches = (cx.placement.shards().len() as u64).div_ceil(SHARDS_PER_FETCH);
+        let by_time = elapsed.saturating_mul(self.weighted) / self.bytes.max(1) / fetches;
         by_time.max(rate.map_or(0, |rate| self.gained.saturating_mul(SECOND_US) / rate))
     }
 }
@@ -79,7 +83,8 @@ impl Pace {
     /// The batches of a response are durable.
     pub(super) fn charge(&mut self, transfer: Transfer, cx: &mut Context<'_>) {
         self.refresh(cx);
-        self.time.spend(transfer.cost(cx.now.instant, self.rate), cx);
+        let cost = transfer.cost(self.rate, cx);
+        self.time.spend(cost, cx);
     }
 
     pub(super) fn on_spent(&mut self, shard: ShardId, spent: Spent, cx: &Context<'_>) {

@@ -8,15 +8,16 @@ use crate::settings::throttle::{
     BEGIN, TEMPORARY_THROTTLE, THROTTLED_RATES, THROTTLED_REPLICAS, unmarked,
 };
 
-/// The marked values are removed unless a reassignment needs them. An operator's values stay.
-/// Returns whether they were removed, or `None` if there are none.
-pub(crate) fn remove_temporary_throttle(draft: &mut Draft<'_>) -> Option<bool> {
+/// Removes the marked values if no reassignment needs them, and none did at the previous check: a
+/// command that runs has gaps between its batches. An operator's values stay. Returns whether they
+/// are unused now, or `None` if there are none.
+pub(crate) fn remove_temporary_throttle(draft: &mut Draft<'_>, was_unused: bool) -> Option<bool> {
     let (lists, rates) = (lists(draft.image()), rates(draft.image()));
     if lists.is_empty() && rates.is_empty() {
         return None;
     }
     let is_unused = !has_reassignments(draft.image());
-    if is_unused {
+    if is_unused && was_unused {
         lists.into_iter().for_each(|record| draft.write(record));
         draft.write_together(rates);
     }

@@ -304,9 +304,12 @@ impl Leadership {
     }
 
     fn remove_throttle(&mut self, cx: &mut Context<'_>) {
-        match self.write(cx, admin::remove_temporary_throttle).flatten() {
-            Some(true) => cx.notice(ControllerNotice::ThrottleRemoved),
-            Some(false) => {
+        let was_unused = std::mem::take(&mut self.tasks.is_throttle_unused);
+        match self.write(cx, |draft| admin::remove_temporary_throttle(draft, was_unused)).flatten()
+        {
+            Some(true) if was_unused => cx.notice(ControllerNotice::ThrottleRemoved),
+            Some(is_unused) => {
+                self.tasks.is_throttle_unused = is_unused;
                 let at = cx.now.instant.plus_ms(throttle_grace_ms(self.pipeline.image()));
                 self.tasks.schedule(Task::RemoveThrottle, at);
             }

@@ -47,6 +47,8 @@ pub(super) struct Tasks {
     drained: BTreeSet<BrokerId>,
     /// Whether any broker declines a leadership, or any link is cut.
     has_unfit: bool,
+    /// Whether [`Task::RemoveThrottle`] has found nothing moving, and no config has changed since.
+    pub(super) is_throttle_unused: bool,
 }
 
 /// Milliseconds between two runs of a task about drained nodes: a second by default.
@@ -54,8 +56,7 @@ pub(super) fn drain_interval_ms(settings: &ControllerSettings) -> u64 {
     (settings.short_session_ms / 3).clamp(1, 1_000)
 }
 
-/// Milliseconds for which a command's throttle stays unused before it is removed: the command sets
-/// it just before its reassignments.
+/// Milliseconds between two checks whether a command's throttle is still used.
 pub(super) fn throttle_grace_ms(image: &Image) -> u64 {
     (2 * Settings::of(image).interval_ms).max(10_000)
 }
@@ -118,6 +119,7 @@ impl Tasks {
         if name == MIN_ISR {
             self.schedule(Task::CompleteMoves, now.plus_ms(drain_interval_ms(settings)));
         } else if name == TEMPORARY_THROTTLE || THROTTLED_REPLICAS.contains(&name) {
+            self.is_throttle_unused = false;
             self.due.insert(Task::RemoveThrottle, now.plus_ms(throttle_grace_ms(image)));
         } else if autopilot::CONFIGS.contains(&name) {
             self.schedule(Task::Plan, now);

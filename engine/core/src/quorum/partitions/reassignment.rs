@@ -16,6 +16,9 @@ use crate::quorum::partitions::planner::{Partition, Plan, Planner};
 use crate::quorum::partitions::writer::{Summary, write_all};
 use crate::quorum::request::{ControllerError, Reassignments, Refused};
 
+/// Milliseconds within which a request for the present replicas counts as a repetition.
+const REPETITION_MS: i64 = 3_600_000;
+
 /// AlterPartitionReassignments.
 pub fn reassign(
     draft: &mut Draft<'_>,
@@ -28,12 +31,34 @@ pub fn reassign(
         if let Some(plan) = plan? {
             let last = last_move(draft.image(), &plan, (Reason::Operator, request.rate), now);
             summary.write_after(draft, Some(last), plan);
+        } else if let Some(record) = confirmation(draft.image(), *id, request.rate, now) {
+            draft.write(record);
         }
         Ok(())
     });
     let results = results.collect();
     summary.log(draft, ChangeCause::Reassignment);
     results
+}
+
+/// A request that changes nothing still says where an operator wants the partition, so the
+/// autopilot must leave it there. A repetition writes nothing.
+fn confirmation(
+    image: &Image,
+    id: TopicPartition,
+    rate: Option<u64>,
+    now: Timestamp,
+) -> Option<Record> {
+    let state = image.partition(id)?;
+    let is_repeated = match state.adding.first() {
+        Some(new) => image.move_to(id, *new).is_some_and(|last| last.reason == Reason::Operator),
+        None => image.last_move(id).is_some_and(|last| {
+            last.reason == Reason::Operator && now.0.saturating_sub(last.at.0) < REPETITION_MS
+        }),
+    };
+    let rate = rate.filter(|_| !state.adding.is_empty());
+    let (at, before) = (time_of(image, rate, now), without(state.replicas, state.adding));
+    (!is_repeated).then(|| LastMove { reason: Reason::Operator, at, rate, before }.record(id))
 }
 
 /// Gives the operators' reassignments in progress this rate, or none.

@@ -1,8 +1,10 @@
 //! Plans reassignments and carries them out, for `balance`, `decommission` and
 //! `topic alter --replication-factor`.
 //!
-//! A run first waits for the reassignments in progress, then plans from the cluster's state. That
-//! is also how it resumes an interrupted run.
+//! A run plans from the cluster's state, as it will be after the reassignments in progress. It
+//! waits for those, and meanwhile moves the other partitions. That is also how it resumes an
+//! interrupted run. The autopilot may keep beginning moves, so later ones count only if they
+//! concern the goal.
 
 mod mover;
 pub(super) mod plan;
@@ -27,7 +29,7 @@ use crate::failure::Failure;
 use crate::output::{Table, counted};
 use crate::progress;
 use mover::Mover;
-use plan::{Goal, Pending, Plan, Share};
+use plan::{Goal, Plan, Share};
 use throttle::Throttle;
 
 /// After so many plans, something else keeps changing the partitions.
@@ -125,7 +127,10 @@ pub(super) fn relocate(
     }
     let mut mover = Mover::new(cluster, Throttle::new(&survey, arguments.throttle));
     for round in 0.. {
-        let pending = plan.pending(&survey, goal);
+        let mut pending = plan.pending(&survey, goal);
+        if round > 0 {
+            plan.retain_concerned(&mut pending.kept, goal);
+        }
         if pending.is_empty() && plan.moves.is_empty() {
             break;
         }
@@ -134,10 +139,10 @@ pub(super) fn relocate(
             return Err(Failure::Declined(why.to_owned()));
         }
         // Sizes keep changing, so `balance` ends with its first undisturbed plan.
-        let is_final = match pending.is_empty() {
-            true => mover.carry_out(std::mem::take(&mut plan.moves))? && goal == Goal::Balance,
-            false => finish(&mut mover, pending).map(|()| false)?,
-        };
+        let may_end = pending.is_empty() && goal == Goal::Balance;
+        cancel(mover.cluster, &pending.cancelled)?;
+        mover.adopt(pending.kept, &pending.retargeted)?;
+        let is_final = mover.carry_out(plan.take_ready(&survey))? && may_end;
         survey = mover.cluster.persisting(Survey::complete)?;
         plan = settled_plan(mover.cluster, &mut survey, goal)?;
         if is_final {
@@ -154,12 +159,6 @@ pub(super) fn relocate(
         )));
     }
     Ok(Outcome::new(moves, elections, &before, &plan.before))
-}
-
-/// Waits for the reassignments in progress, some of them with new targets.
-fn finish(mover: &mut Mover<'_>, pending: Pending) -> Result<(), Failure> {
-    cancel(mover.cluster, &pending.cancelled)?;
-    mover.adopt(pending.kept, &pending.retargeted)
 }
 
 /// Cancels reassignments, and waits until the brokers know.

@@ -49,25 +49,29 @@ impl<'a> Mover<'a> {
         Mover { cluster, throttle, in_flight: Vec::new(), done: Vec::new(), stalls }
     }
 
-    /// Waits for reassignments that are in progress already, after setting these new targets.
+    /// Takes over reassignments that are in progress already, after setting these new targets.
     pub(super) fn adopt(&mut self, kept: Vec<Move>, retargeted: &[Move]) -> Result<(), Failure> {
         self.in_flight = kept;
         self.in_flight.extend_from_slice(retargeted);
-        if !self.in_flight.is_empty() {
-            let count = counted(self.in_flight.len(), "reassignment");
-            progress::note(format_args!("waiting for {count} in progress"));
+        if self.in_flight.is_empty() {
+            return Ok(());
         }
+        let count = counted(self.in_flight.len(), "reassignment");
+        progress::note(format_args!("waiting for {count} in progress"));
         self.throttle.cover(self.cluster, &self.in_flight)?;
         let rate = self.throttle.rate();
         self.cluster
             .persisting(|cluster| reassignments::start(cluster.any()?, retargeted, rate))?;
-        self.run(VecDeque::new()).map(drop)
+        Ok(())
     }
 
-    /// Returns false if it has left out partitions that have changed since they were planned.
+    /// Waits for these moves and the adopted ones. Returns false if it has left out partitions that
+    /// have changed since they were planned.
     pub(super) fn carry_out(&mut self, moves: Vec<Move>) -> Result<bool, Failure> {
         let (count, bytes) = (counted(moves.len(), "partition"), size(bytes_to_copy(&moves)));
-        progress::note(format_args!("reassigning {count}, with {bytes} to copy"));
+        if !moves.is_empty() {
+            progress::note(format_args!("reassigning {count}, with {bytes} to copy"));
+        }
         self.run(moves.into())
     }
 

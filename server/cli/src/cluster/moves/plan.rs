@@ -51,7 +51,7 @@ pub(in crate::cluster) struct Plan {
 #[derive(Debug, Default)]
 pub(super) struct Pending {
     pub(super) kept: Vec<Move>,
-    /// Those onto a broker that is being emptied, with their new targets.
+    /// Those whose target has a broker that is being emptied, with their new targets.
     pub(super) retargeted: Vec<Move>,
     /// To be cancelled before their new targets are set.
     pub(super) cancelled: Vec<Move>,
@@ -171,14 +171,33 @@ impl Plan {
         Ok(plan)
     }
 
-    /// A reassignment onto a broker that is being emptied gets the planned target. Without a
-    /// leader it has none, and is left alone.
+    /// Takes the moves of the partitions that are not being reassigned.
+    pub(super) fn take_ready(&mut self, survey: &Survey) -> Vec<Move> {
+        let open = survey.reassignments.as_ref();
+        let is_ready =
+            |it: &mut Move| open.and_then(|all| all.get(&it.topic, it.partition)).is_none();
+        self.moves.extract_if(.., is_ready).collect()
+    }
+
+    /// Keeps the reassignments that must end before the goal is reached.
+    pub(super) fn retain_concerned(&self, open: &mut Vec<Move>, goal: Goal<'_>) {
+        let planned = BTreeSet::from_iter(self.moves.iter().map(Move::name));
+        open.retain(|one| match goal {
+            _ if planned.contains(&one.name()) => true,
+            Goal::Balance => false,
+            Goal::Evacuate(id) => one.from.contains(&id),
+            Goal::Factor(topic, _) => one.topic == topic,
+        });
+    }
+
+    /// A reassignment whose target has a broker that is being emptied gets the planned target,
+    /// since it may be waiting for that broker. Without a leader it has none, and is left alone.
     pub(super) fn pending(&self, survey: &Survey, goal: Goal<'_>) -> Pending {
         let planned: BTreeMap<_, _> =
             self.moves.iter().map(|one| ((one.topic.as_str(), one.partition), &one.to)).collect();
         let mut pending = Pending::default();
         for open in in_progress(survey) {
-            if !open.adding().any(|broker| goal == Goal::Evacuate(broker)) {
+            if !open.to.iter().any(|broker| goal == Goal::Evacuate(*broker)) {
                 pending.kept.push(open);
                 continue;
             }
@@ -484,6 +503,8 @@ mod tests {
             (vec![1, 2, 4], vec![1, 2, 3], vec![1], None, true),
             (vec![1, 2, 4], vec![1, 2, 3], vec![3], Some(vec![1, 2, 4]), false),
             (vec![1, 2, 4], vec![1, 2, 3], vec![], None, false),
+            // It stays on that broker, and may be waiting for it.
+            (vec![1, 2, 3], vec![1, 3, 4], vec![1, 4], Some(vec![1, 2, 4]), true),
         ] {
             let (mut survey, goal) = (with_fourth_broker(), Goal::Evacuate(3));
             survey.topics[0].partitions.truncate(1);
@@ -495,6 +516,21 @@ mod tests {
             assert_eq!(pending.retargeted.pop().map(|one| one.to), target);
             assert_eq!((pending.cancelled.len(), pending.kept.len()), (usize::from(cancels), 0));
         }
+    }
+
+    #[test]
+    fn others_reassignments_delay_only_their_own_partitions() {
+        let (mut survey, goal) = (with_fourth_broker(), Goal::Factor("u", 2));
+        survey.add_topic("u", &[&[1], &[1]]);
+        let open =
+            |topic: &str, from, to| Move { topic: topic.into(), from, to, ..Move::default() };
+        let (other, own) = (open("t", vec![1, 2, 3], vec![1, 2, 4]), open("u", vec![1], vec![4]));
+        survey.reassignments = Some(Open(vec![other, own]));
+        let mut plan = Plan::new(&survey, goal).expect("a plan");
+        let mut kept = plan.pending(&survey, goal).kept;
+        plan.retain_concerned(&mut kept, goal);
+        let names = |moves: &[Move]| Vec::from_iter(moves.iter().map(Move::name));
+        assert_eq!([names(&kept), names(&plan.take_ready(&survey))], [["u-0"], ["u-1"]]);
     }
 
     #[test]

@@ -21,8 +21,9 @@ use crate::quorum::voters::{Voter, VoterId};
 /// The most milliseconds between two roll calls.
 const ROLL_MS: u64 = 5_000;
 
-/// Milliseconds that a spare has to catch up. Operators' changes are refused meanwhile.
-const CHANGE_MS: u64 = 60_000;
+/// Milliseconds that a spare has to catch up. Operators' changes are refused meanwhile, and their
+/// commands try for longer than this.
+const CHANGE_MS: u64 = 25_000;
 
 /// The leader's part of the replacements.
 #[derive(Debug)]
@@ -32,8 +33,10 @@ pub(super) struct Spares {
     tolerated_failures: Option<usize>,
     /// Since when a voter has been due for its replacement.
     due_since: Option<Timestamp>,
-    /// What the change in progress will have done.
-    changing: Option<String>,
+    /// When the change in progress has begun, and what it will have done.
+    changing: Option<(Instant, String)>,
+    /// After a failed change, others get twice its time for their own changes and hand-overs.
+    not_before: Instant,
     /// Why the last change has failed.
     failure: Option<String>,
     /// The number of failed changes, so that the spares take turns.
@@ -59,7 +62,16 @@ impl Spares {
     pub(super) fn new(since: Instant) -> Spares {
         let (tolerated_failures, due_since, changing, failure, failures, finding) =
             Default::default();
-        Spares { since, tolerated_failures, due_since, changing, failure, failures, finding }
+        Spares {
+            since,
+            not_before: since,
+            tolerated_failures,
+            due_since,
+            changing,
+            failure,
+            failures,
+            finding,
+        }
     }
 
     /// The voter of the stored replacement while it is silent, or else the one that has been absent
@@ -76,14 +88,15 @@ impl Spares {
         due.max().map(|(ms, id)| Absent { id, seconds: ms / 1_000 })
     }
 
-    /// A spare in the absent voter's rack comes first.
+    /// A spare in the absent voter's rack comes first, and a slow one last.
     fn spare(&self, roll: &Roll, of: BrokerId, image: &Image, cx: &Context<'_>) -> Option<Voter> {
         let drained = drained_nodes(image);
         let is_voter = |node| cx.node.voters.iter().any(|voter| voter.id.node == node);
         let is_free = |it: &&Voter| !is_voter(it.id.node) && !drained.contains(&it.id.node);
         let rack = |node| image.broker(node).and_then(|broker| broker.rack.as_deref());
         let mut spares = Vec::from_iter(roll.spares.iter().filter(is_free));
-        spares.sort_by_key(|spare| (rack(spare.id.node) != rack(of), spare.id));
+        let is_slow = |node| image.sidelined() == Some(node);
+        spares.sort_by_key(|it| (is_slow(it.id.node), rack(it.id.node) != rack(of), it.id));
         spares.get(self.failures % spares.len().max(1)).copied().cloned()
     }
 
@@ -176,7 +189,9 @@ impl Leadership {
         self.explain(Source::Voters, Vec::from_iter((mode != Mode::Off).then_some(line)), cx);
         let is_stuck = stance != Stance::Does || self.spares.failure.is_some();
         self.spares.finding = is_stuck.then_some(finding);
-        if let Some(step) = step.filter(|_| mode == Mode::On) {
+        if let Some(step) =
+            step.filter(|_| mode == Mode::On && cx.now.instant >= self.spares.not_before)
+        {
             self.take_step(step, cx);
         }
     }
@@ -188,7 +203,8 @@ impl Leadership {
                 self.call_roll_soon(cx);
             }
             Step::Change(change, done) => {
-                (self.spares.changing, cx.node.is_changing_voters) = (Some(done), true);
+                self.spares.changing = Some((cx.now.instant, done));
+                cx.node.is_changing_voters = true;
                 cx.effects.push(Effect::ChangeVoters(change, CHANGE_MS));
             }
         }
@@ -196,7 +212,7 @@ impl Leadership {
 
     /// A change has ended that no request of this leadership has asked for.
     pub(super) fn on_spare_changed(&mut self, result: Result<(), Refused>, cx: &mut Context<'_>) {
-        let Some(text) = self.spares.changing.take() else { return };
+        let Some((began, text)) = self.spares.changing.take() else { return };
         self.spares.failure =
             result.err().map(|Refused { error, message }| match message.is_empty() {
                 true => format!("{error:?}"),
@@ -204,6 +220,7 @@ impl Leadership {
             });
         if self.spares.failure.is_some() {
             self.spares.failures += 1;
+            self.spares.not_before = cx.now.instant.plus_ms(2 * cx.now.instant.ms_since(began));
         } else {
             let line = Line { at: cx.now.wall, stance: Stance::Did, kind: "voter", text };
             self.explain(Source::Voters, vec![line], cx);

@@ -145,5 +145,7 @@ fn a_marked_throttle_is_removed_once_nothing_moves() {
     rig.reassign_to(None);
     rig.fail_over();
     rig.run(11_000, &ALL);
+    assert_eq!(left(&rig), ([true; 3], false));
+    rig.run(10_000, &ALL);
     assert_eq!(left(&rig), ([false, true, false], true));
 }

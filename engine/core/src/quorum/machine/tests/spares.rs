@@ -93,7 +93,11 @@ fn a_replacement_adds_before_it_removes_wherever_a_failover_falls() {
 fn a_failed_spare_gives_way_to_the_next_and_a_voter_that_returns_stays() {
     let mut rig = Rig::impatient();
     assert_eq!(rig.roll(EVER, &[4, 5]), [VoterChange::Add(voter(4))]);
+    rig.wait(10_000);
     rig.step(Event::VotersChanged(Err(PeerError::InconsistentClusterId.into())));
+    rig.wait(19_999);
+    assert_eq!(rig.roll(EVER, &[4, 5]), []);
+    rig.wait(1);
     assert_eq!(rig.roll(EVER, &[4, 5]), [VoterChange::Add(voter(5))]);
     assert!(rig.findings()[0].problem.contains("InconsistentClusterId"));
     rig.changed(&[1, 2, 3, 5]);

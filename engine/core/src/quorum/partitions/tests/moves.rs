@@ -118,6 +118,20 @@ fn the_rate_of_an_operators_move_applies_to_its_new_replicas_until_it_ends() {
 }
 
 #[test]
+fn a_request_that_changes_nothing_makes_the_partition_an_operators() {
+    let mut cluster = Cluster::new("", &[FULL, FULL]);
+    assert!(repair(&mut cluster, 1, "to=423"));
+    for (index, request, rate) in [(0, "to=123 rate=5", None), (1, "to=423 rate=5", Some(5))] {
+        submit(&mut cluster, index, request).unwrap();
+        let last = cluster.image.last_move(id(index)).unwrap();
+        assert_eq!((last.reason, last.rate), (Reason::Operator, rate));
+        let version = cluster.image.version();
+        submit(&mut cluster, index, request).unwrap();
+        assert_eq!(cluster.image.version(), version);
+    }
+}
+
+#[test]
 fn a_lower_minimum_completes_the_moves_that_have_waited_for_it() {
     let waiting = "321 isr=13 leader=1 add=3 remove=1";
     for (words, after) in [("min=2", ""), ("min=1", "32 isr=3 leader=3 epoch=1")] {

@@ -59,7 +59,7 @@ fn the_autopilots_copies_take_their_share_of_the_time() {
     // A fetch takes a millisecond, and brings one batch.
     for (reason, cap, expected) in [
         (Reason::Operator, None, 400),
-        (Reason::Repair, None, 200),
+        (Reason::Repair, None, 400),
         (Reason::Load, None, 100),
         (Reason::Repair, Some("55000"), 20),
     ] {
