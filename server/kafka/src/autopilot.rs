@@ -3,6 +3,7 @@
 use corelog_core::autopilot::history::Line;
 use corelog_core::autopilot::settings::Settings;
 use corelog_core::io::report::AutopilotFacts;
+use corelog_core::metadata::Image;
 use corelog_metrics::activity::signed;
 use corelog_wire::messages::autopilot::{AutopilotLine, AutopilotState};
 
@@ -24,15 +25,12 @@ pub(crate) fn state<'a>(
     }
 }
 
-pub(crate) fn of_broker(
-    settings: Settings,
-    facts: &AutopilotFacts,
-    is_single_node: bool,
-) -> AutopilotState {
+pub(crate) fn of_broker(image: &Image, facts: &AutopilotFacts, is_alone: bool) -> AutopilotState {
     AutopilotState {
-        is_single_node,
+        is_single_node: is_alone,
+        sidelined_broker: image.sidelined().map_or(-1, |id| id.0),
         report: facts.report.as_ref().map(|(report, _)| report.encode()),
         report_age_ms: facts.report.as_ref().map_or(0, |(_, age)| signed(*age)),
-        ..state(settings, facts.history.lines())
+        ..state(Settings::of(image), facts.history.lines())
     }
 }

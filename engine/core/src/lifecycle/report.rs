@@ -1,16 +1,21 @@
 //! Decides which heartbeats carry the broker's report: each active controller gets each one once.
+//!
+//! A report makes its heartbeat large. If that fails, as behind a wrong MTU, the next ones are small
+//! again, so that the session lasts.
 
 use std::sync::Arc;
 
 use crate::autopilot::report::Report;
 use crate::id::{Instant, Offset};
 
+/// The state of the last heartbeat with a report.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Delivery {
     #[default]
-    Due,
+    Idle,
     InFlight,
-    Done,
+    /// Until a heartbeat without a report is answered.
+    Failed,
 }
 
 /// The latest report.
@@ -18,6 +23,8 @@ enum Delivery {
 pub(super) struct Outgoing {
     /// With the time after which it is too old to pass for a new one.
     latest: Option<(Arc<Report>, Instant)>,
+    /// Whether it has yet to be sent to this controller.
+    is_wanted: bool,
     delivery: Delivery,
     /// That of the last response. Apache's controllers have none, and no use for reports.
     activation: Option<Offset>,
@@ -25,34 +32,36 @@ pub(super) struct Outgoing {
 
 impl Outgoing {
     pub(super) fn replace(&mut self, report: Arc<Report>, current_until: Instant) {
-        (self.latest, self.delivery) = (Some((report, current_until)), Delivery::Due);
+        self.latest = Some((report, current_until));
+        self.start_over();
     }
 
     /// The broker has registered again, and the controller keeps reports by their registration.
     pub(super) fn start_over(&mut self) {
-        self.delivery = Delivery::Due;
+        self.is_wanted = true;
     }
 
     pub(super) fn is_due(&self, now: Instant) -> bool {
-        self.delivery != Delivery::Done
+        self.is_wanted
+            && self.delivery == Delivery::Idle
             && self.activation.is_some()
             && self.latest.as_ref().is_some_and(|(_, until)| now <= *until)
     }
 
     /// The report for a heartbeat that is sent now.
     pub(super) fn send(&mut self, now: Instant) -> Option<Arc<Report>> {
+        if self.delivery == Delivery::InFlight {
+            self.delivery = Delivery::Failed;
+        }
         let (report, _) = self.latest.as_ref().filter(|_| self.is_due(now))?;
-        self.delivery = Delivery::InFlight;
+        (self.is_wanted, self.delivery) = (false, Delivery::InFlight);
         Some(report.clone())
     }
 
     pub(super) fn on_reply(&mut self, activation: Option<Offset>) {
         let is_new = std::mem::replace(&mut self.activation, activation) != activation;
-        if self.delivery == Delivery::InFlight {
-            self.delivery = Delivery::Done;
-        } else if is_new {
-            self.delivery = Delivery::Due;
-        }
+        let has_arrived = std::mem::take(&mut self.delivery) == Delivery::InFlight;
+        self.is_wanted |= is_new && !has_arrived;
     }
 }
 
@@ -68,7 +77,8 @@ mod tests {
             ("no controller is known", true, false, Some(None)),
             ("Apache's controller", false, false, Some(Some(1))),
             ("the response is lost", false, true, None),
-            ("once more", false, true, Some(Some(1))),
+            ("a small one in spite of a new round", true, false, Some(Some(1))),
+            ("that round's report", false, true, Some(Some(1))),
             ("it has arrived", false, false, Some(Some(1))),
             ("the next round", true, true, Some(Some(1))),
             ("a failover", false, false, Some(Some(2))),

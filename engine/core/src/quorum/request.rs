@@ -11,7 +11,7 @@ use crate::io::peer::{
     CommittedIsr, Heartbeat, HeartbeatReply, IsrChange, MetadataFetch, MetadataFetched, PeerError,
     SnapshotFetch, SnapshotPiece,
 };
-use crate::metadata::image::Features;
+use crate::metadata::image::{Features, Reason};
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::metadata::registration::Endpoint;
 use crate::metadata::{Command, Image, Outcome, Refusal};
@@ -267,4 +267,6 @@ pub struct ControllerCounters {
     pub unclean_elections: u64,
     /// Restarted replicas that it has elected without all the logs that it needed to compare.
     pub unconfirmed_elections: u64,
+    /// The autopilot's moves that it has begun, in the order of [`Reason::ALL`].
+    pub moves: [u64; Reason::ALL.len()],
 }

@@ -153,8 +153,14 @@ impl Received {
     /// Whether it still describes its broker.
     #[must_use]
     pub fn is_fresh(&self, now: Instant, settings: Settings) -> bool {
-        now.ms_since(self.at) <= settings.interval_ms.saturating_mul(FRESH.0).max(FRESH.1)
+        is_fresh(now.ms_since(self.at), settings.interval_ms)
     }
+}
+
+/// Whether a report of this age counts, with rounds of this length.
+#[must_use]
+pub fn is_fresh(age_ms: u64, interval_ms: u64) -> bool {
+    age_ms <= interval_ms.saturating_mul(FRESH.0).max(FRESH.1)
 }
 
 /// The latest report of each broker.

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use crate::autopilot::figures::{is_plausible, shards};
 use crate::autopilot::report::{Report, Reports};
 use crate::autopilot::settings::{Mode, Settings};
-use crate::autopilot::space::{self, LIMIT};
+use crate::autopilot::space;
+use crate::balance::thresholds::NOISE_LOAD;
 use crate::id::Instant;
 use crate::metadata::Image;
 use crate::metadata::image::RegisteredBroker;
@@ -13,6 +14,9 @@ use crate::metadata::record::BrokerId;
 
 /// The [`Room::pressure`] of a broker at the mean.
 const MEAN: u16 = 1_000;
+
+/// A smaller difference of disk use is noise.
+const NOISE_USE: f64 = 0.02;
 
 /// A broker's figures, as the planner sees them.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -25,6 +29,8 @@ pub struct Standing {
     pub disk_use: f64,
     /// That against the mean.
     pub disk_use_ratio: Option<f64>,
+    /// The means of the load and of the disk use.
+    means: [f64; 2],
 }
 
 /// The standing of each broker whose report is plausible.
@@ -38,11 +44,12 @@ pub fn compare(mut reports: BTreeMap<BrokerId, &Report>) -> BTreeMap<BrokerId, S
         (id, [load, disk_use])
     });
     let figures = Vec::from_iter(figures);
-    let sums = [0, 1].map(|at| figures.iter().map(|(_, own)| own[at]).sum::<f64>());
+    let means =
+        [0, 1].map(|at| figures.iter().map(|it| it.1[at]).sum::<f64>() / figures.len() as f64);
     let standing = |(id, own): &(BrokerId, [f64; 2])| {
         let [load_ratio, disk_use_ratio] =
-            [0, 1].map(|at| (sums[at] > 0.0).then(|| own[at] * figures.len() as f64 / sums[at]));
-        (*id, Standing { load: own[0], load_ratio, disk_use: own[1], disk_use_ratio })
+            [0, 1].map(|at| (means[at] > 0.0).then(|| own[at] / means[at]));
+        (*id, Standing { load: own[0], load_ratio, disk_use: own[1], disk_use_ratio, means })
     };
     figures.iter().map(standing).collect()
 }
@@ -50,8 +57,8 @@ pub fn compare(mut reports: BTreeMap<BrokerId, &Report>) -> BTreeMap<BrokerId, S
 /// One broker's room for new partitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Room {
-    /// Whether its disks are as full as a repair may make them.
-    pub is_filling: bool,
+    /// Its disk use in percent.
+    pub percent: u64,
     /// Its disk use and its load, in thousandths of the mean. It stays between half and twice the
     /// mean, so that neither a new broker nor a wrong report attracts everything.
     pub pressure: u16,
@@ -59,9 +66,13 @@ pub struct Room {
 
 impl From<Standing> for Room {
     fn from(own: Standing) -> Room {
-        let ratio = f64::midpoint(own.load_ratio.unwrap_or(1.0), own.disk_use_ratio.unwrap_or(1.0));
+        let ratio = |figure: f64, mean: f64, noise: f64| {
+            if (figure - mean).abs() < noise { 1.0 } else { figure / mean }
+        };
+        let load = ratio(own.load, own.means[0], NOISE_LOAD as f64);
+        let ratio = f64::midpoint(load, ratio(own.disk_use, own.means[1], NOISE_USE));
         Room {
-            is_filling: own.disk_use * 100.0 >= LIMIT as f64,
+            percent: (own.disk_use * 100.0).round() as u64,
             pressure: (ratio.clamp(0.5, 2.0) * f64::from(MEAN)).round() as u16,
         }
     }
@@ -89,7 +100,7 @@ impl Rooms {
     /// A broker of which nothing is known is at the mean.
     #[must_use]
     pub fn of(&self, broker: BrokerId) -> Room {
-        self.0.get(&broker).map_or(Room { is_filling: false, pressure: MEAN }, |it| (*it).into())
+        self.0.get(&broker).map_or(Room { percent: 0, pressure: MEAN }, |it| (*it).into())
     }
 }
 
@@ -101,15 +112,16 @@ mod tests {
 
     #[test]
     fn a_broker_is_compared_with_the_mean_within_bounds() {
+        const HOT: u64 = 9_000_000;
         // Of each broker: its bytes, the free ones of 100, its load; its room.
-        type Row = [(u64, u64, u64, bool, u16); 3];
+        type Row = [(u64, u64, u64, u64, u16); 3];
         let rows: [Row; 6] = [
-            [(0, 5, 0, false, 1_000), (0, 50, 0, false, 1_000), (0, 100, 0, false, 1_000)],
-            [(60, 40, 9, false, 1_500), (60, 40, 9, false, 1_500), (0, 100, 0, false, 500)],
-            [(90, 10, 0, true, 1_250), (60, 40, 0, false, 1_000), (30, 70, 0, false, 750)],
-            [(9, 1, 0, true, 1_250), (6, 4, 0, false, 1_000), (3, 7, 0, false, 750)],
-            [(0, 0, 99, true, 2_000), (0, 100, 0, false, 500), (0, 100, 0, false, 500)],
-            [(9, 0, u64::MAX, false, 1_000), (9, 101, 0, false, 1_000), (1, 9, 0, false, 1_000)],
+            [(1, 99, 9_000, 1, 1_000), (0, 50, 0, 0, 1_000), (0, 100, 0, 0, 1_000)],
+            [(60, 40, HOT, 60, 1_500), (60, 40, HOT, 60, 1_500), (0, 100, 0, 0, 500)],
+            [(90, 10, 0, 90, 1_250), (60, 40, 0, 60, 1_000), (30, 70, 0, 30, 750)],
+            [(9, 1, 0, 90, 1_250), (6, 4, 0, 60, 1_000), (3, 7, 0, 30, 750)],
+            [(0, 0, HOT, 100, 2_000), (0, 100, 0, 0, 500), (0, 100, 0, 0, 500)],
+            [(9, 0, u64::MAX, 0, 1_000), (9, 101, 0, 0, 1_000), (1, 9, 0, 10, 1_000)],
         ];
         for row in rows {
             let report = |(file_system, (bytes, free, load, _, _))| {
@@ -127,8 +139,8 @@ mod tests {
             };
             let reports = Vec::from_iter((0..).zip(row).map(report));
             let rooms = Rooms(compare((0..).map(BrokerId).zip(&reports).collect()));
-            for (id, (.., is_filling, pressure)) in (0..).zip(row) {
-                assert_eq!(rooms.of(BrokerId(id)), Room { is_filling, pressure }, "{row:?}");
+            for (id, (.., percent, pressure)) in (0..).zip(row) {
+                assert_eq!(rooms.of(BrokerId(id)), Room { percent, pressure }, "{row:?}");
             }
         }
     }

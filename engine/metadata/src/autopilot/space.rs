@@ -66,8 +66,12 @@ pub(crate) fn pools(
     is_cordoned: impl Fn(BrokerId, DirectoryId) -> bool,
 ) -> BTreeMap<BrokerId, Pool> {
     let mut shared: BTreeMap<u64, (u64, u64)> = BTreeMap::new();
+    // Brokers on one file system have looked at it at different times.
+    let mut free: BTreeMap<u64, u64> = BTreeMap::new();
     for report in reports.values() {
         for disk in &report.disks {
+            let least = free.entry(disk.file_system).or_insert(disk.free);
+            *least = disk.free.min(*least);
             let (bytes, _) = shared.entry(disk.file_system).or_default();
             *bytes = bytes.saturating_add(disk.total.bytes);
         }
@@ -77,7 +81,7 @@ pub(crate) fn pools(
         let mut pool = Pool::default();
         for disk in file_systems(report) {
             let (used, brokers) = shared[&disk.file_system];
-            let usable = used.saturating_add(disk.free);
+            let usable = used.saturating_add(free[&disk.file_system]);
             // Other files count only once they take half, so that their changes move no replica.
             let space = disk.capacity.min(usable.saturating_mul(2));
             pool.space = pool.space.saturating_add(space / brokers);

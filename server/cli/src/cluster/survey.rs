@@ -246,7 +246,15 @@ impl Survey {
     pub(super) fn available(&self) -> BTreeSet<i32> {
         let usable =
             self.reports().filter(|(_, one, report)| !one.is_fenced && !report.disks.is_cordoned);
-        &usable.map(|(id, ..)| id).collect::<BTreeSet<i32>>() - &self.drained()
+        let sidelined = self.sidelined();
+        let usable = usable.map(|(id, ..)| id).filter(|id| Some(*id) != sidelined);
+        &usable.collect::<BTreeSet<i32>>() - &self.drained()
+    }
+
+    /// The broker that the autopilot keeps out of the ISRs, because it is slow.
+    pub(super) fn sidelined(&self) -> Option<i32> {
+        let state = self.reports().find_map(|(.., report)| report.disks.autopilot.as_ref())?;
+        Some(state.sidelined_broker).filter(|id| *id >= 0)
     }
 
     /// The brokers that have cordoned all their directories. No reassignment may name one.

@@ -7,7 +7,6 @@ use std::path::Path;
 use std::sync::Arc;
 
 use corelog_core::acl::Operation;
-use corelog_core::autopilot::settings::Settings;
 use corelog_core::id::{DirectoryIndex, TopicPartition};
 use corelog_core::io::remote::RemoteFacts;
 use corelog_core::io::request::{Described, FutureLog};
@@ -125,7 +124,7 @@ async fn describe(request: DescribeLogDirsRequest, call: Call) -> Result<Answer,
         );
     }
     let found = ask_shards(&call, request.include_findings, request.include_autopilot).await;
-    let settings = request.include_autopilot.then(|| Settings::of(&broker.image()));
+    let asked = request.include_autopilot.then(|| broker.image());
     let report = match request.activity {
         Some(query) => Some(activity::prepare(&mut call, query).await),
         None => None,
@@ -140,7 +139,8 @@ async fn describe(request: DescribeLogDirsRequest, call: Call) -> Result<Answer,
         let result = |Directory { path, online, is_cordoned }| match online {
             Some(index) => DescribeLogDirsResult {
                 is_cordoned,
-                file_system: settings
+                file_system: asked
+                    .as_ref()
                     .and_then(|_| file_system_id(&path))
                     .map_or(0, u64::cast_signed),
                 reserved_bytes: found.reserved_bytes.get(&index).copied().map_or(0, signed),
@@ -155,8 +155,7 @@ async fn describe(request: DescribeLogDirsRequest, call: Call) -> Result<Answer,
             findings,
             verified,
             activity: report.map(|report| report()),
-            autopilot: settings
-                .map(|it| autopilot::of_broker(it, &found.autopilot, host.is_none())),
+            autopilot: asked.map(|it| autopilot::of_broker(&it, &found.autopilot, host.is_none())),
             ..DescribeLogDirsResponse::default()
         }
     })

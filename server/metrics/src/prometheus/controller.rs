@@ -42,6 +42,11 @@ pub(super) const FAMILIES: &[Family] = &[
     gauge("corelog_autopilot_mode", &["mode"])
         .help("1 for the cluster's mode, and 0 for the others: on, advise or off.")
         .of_node(mode),
+    counter("corelog_autopilot_moves_total", &["reason"])
+        .help(
+            "Moves that this controller's autopilot has begun: repair, disk, rack, load or bytes.",
+        )
+        .of_node(moves),
     gauge("corelog_moves_in_progress", &["reason"])
         .help("Reassignments in progress: operator, repair, disk, rack, load or bytes.")
         .of_node(moving),
@@ -92,6 +97,15 @@ fn mode(node: &NodeScrape, out: &mut Samples<'_>) {
 fn moving(node: &NodeScrape, out: &mut Samples<'_>) {
     if let Some(counts) = node.controller.as_ref().and_then(|it| it.counts.as_ref()) {
         for (reason, count) in Reason::ALL.into_iter().zip(counts.moving) {
+            out.add(&[&reason.name()], count);
+        }
+    }
+}
+
+fn moves(node: &NodeScrape, out: &mut Samples<'_>) {
+    let counts = node.controller.iter().flat_map(|it| it.status.counters.moves);
+    for (reason, count) in Reason::ALL.into_iter().zip(counts) {
+        if reason != Reason::Operator {
             out.add(&[&reason.name()], count);
         }
     }

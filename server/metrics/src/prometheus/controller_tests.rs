@@ -65,6 +65,7 @@ fn active() -> ControllerStatus {
             dead_brokers: 6,
             unclean_elections: 7,
             unconfirmed_elections: 8,
+            moves: [0, 1, 2, 3, 4, 5],
         },
     }
 }
@@ -118,6 +119,7 @@ fn an_active_controller_reports_its_quorum_and_cluster() {
         "{cause=\"session_expired\"} 5",
         "{cause=\"connection_refused\"} 6",
         "_unconfirmed_elections_total 8",
+        "_autopilot_moves_total{reason=\"load\"} 4",
         "_autopilot_mode{mode=\"on\"} 0",
         "_autopilot_mode{mode=\"advise\"} 1",
         "_moves_in_progress{reason=\"repair\"} 0",

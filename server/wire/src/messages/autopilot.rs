@@ -14,6 +14,8 @@ messages! {
         /// What holds now, and then the past actions, the latest first.
         lines: Vec<AutopilotLine>,
         is_single_node: bool,
+        /// In a broker's view; -1 for none.
+        sidelined_broker: i32 = -1,
         /// A broker's latest report, as in its heartbeats.
         report: Option<Bytes>,
         report_age_ms: i64,

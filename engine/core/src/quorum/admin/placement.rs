@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use siphasher::sip::SipHasher13;
 
 use crate::autopilot::room::{Room, Rooms};
+use crate::autopilot::space::{BALANCE_LIMIT, FILLING, LIMIT};
 use crate::id::{PartitionIndex, TopicId};
 use crate::metadata::image::ReplicaLoad;
 use crate::metadata::placer::{BrokerState, Placer, Replicas, first_state};
@@ -114,16 +115,19 @@ impl<'a> ClusterPlacer<'a> {
         self
     }
 
-    /// Finds the filling brokers that need no replica of a partition. The others lead their share,
-    /// since a leader takes no more space than a follower.
+    /// Finds the filling brokers in whose place clearly emptier ones can take a partition. Brokers
+    /// that fill up together go on sharing the new ones.
     fn spare_filling(&mut self, factor: usize) {
-        let mut roomy = vec![0; self.rack_leaders.len()];
-        let has_room = |one: &&Candidate| one.is_active && !one.reported.is_filling;
-        self.candidates.iter().filter(has_room).for_each(|one| roomy[one.rack] += 1);
-        let (racks, brokers) = (roomy.iter().filter(|it| **it > 0).count(), roomy.iter().sum());
-        for one in &mut self.candidates {
-            let has_substitute = racks >= factor || (roomy[one.rack] > 0 && factor <= brokers);
-            one.is_spared = one.reported.is_filling && has_substitute;
+        self.candidates.iter_mut().for_each(|one| one.is_spared = false);
+        for (filling, emptier) in [(LIMIT, BALANCE_LIMIT), (FILLING, LIMIT)] {
+            let mut roomy = vec![0; self.rack_leaders.len()];
+            let has_room = |one: &&Candidate| one.is_active && one.reported.percent < emptier;
+            self.candidates.iter().filter(has_room).for_each(|one| roomy[one.rack] += 1);
+            let racks = roomy.iter().filter(|brokers| **brokers > 0).count();
+            let are_enough = roomy.iter().sum::<usize>() >= factor;
+            for one in self.candidates.iter_mut().filter(|one| one.reported.percent >= filling) {
+                one.is_spared |= racks >= factor || (roomy[one.rack] > 0 && are_enough);
+            }
         }
     }
 
@@ -198,7 +202,7 @@ impl<'a> ClusterPlacer<'a> {
         let best = remaining.min_by_key(|(_, one)| {
             let successions = succeeds.map_or(0, |leader| one.successions[leader]);
             let load = (successions, one.topic.followers + one.command.followers);
-            let state = (one.is_drained, one.room == 0, !one.is_active, one.reported.is_filling);
+            let state = (one.is_drained, one.room == 0, !one.is_active, one.is_spared);
             (rack_replicas[one.rack], state, load, one.tie_breaker)
         });
         best.expect("the replication factor is at most the number of candidates").0

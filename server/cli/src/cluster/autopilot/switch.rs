@@ -5,7 +5,7 @@ use std::fmt;
 use corelog_core::autopilot::settings::{MODE, Mode};
 use serde::Serialize;
 
-use super::Action;
+use super::{Action, Brokers, entry, first_view, is_single_node};
 use crate::client::{Cluster, Connection};
 use crate::cluster::configs::{self, Kind, Operation};
 use crate::cluster::nodes::Disks;
@@ -15,27 +15,25 @@ use crate::failure::Failure;
 #[derive(Debug, Serialize)]
 pub(super) struct Switched {
     mode: &'static str,
-    previous_mode: &'static str,
+    /// Null if no node has told it.
+    previous_mode: Option<&'static str>,
 }
 
-/// A broker's mode, and whether it is a single node.
-fn view(broker: &mut Connection) -> Result<Option<(Mode, bool)>, Failure> {
-    let state = Disks::describe(broker, Some(Vec::new()))?.autopilot;
-    Ok(state.map(|it| (Mode::parse(&it.mode).unwrap_or_default(), it.is_single_node)))
+fn mode_of(broker: &mut Connection) -> Result<Option<Mode>, Failure> {
+    Ok(Disks::describe(broker, Some(Vec::new()))?.autopilot.and_then(|it| Mode::parse(&it.mode)))
 }
 
-/// The mode, and whether an autopilot runs that could act.
-fn current(cluster: &mut Cluster) -> Result<(Mode, bool), Failure> {
-    Ok(match quorum::autopilot(cluster.any()?)? {
-        Some(state) => (Mode::parse(&state.mode).unwrap_or_default(), true),
-        None => view(cluster.any()?)?.unwrap_or_default(),
-    })
-}
-
-pub(super) fn run(cluster: &mut Cluster, action: Action) -> Result<Switched, Failure> {
-    let (previous, can_act) = cluster.retrying(current)?;
+pub(super) fn run(
+    cluster: &mut Cluster,
+    brokers: &Brokers,
+    action: Action,
+) -> Result<Switched, Failure> {
+    let controller = cluster.retrying(|cluster| quorum::autopilot(entry(cluster, brokers)?))?;
+    let can_act = controller.is_some() || is_single_node(brokers);
+    let state = controller.as_ref().or(first_view(brokers).map(|(_, state)| state));
+    let previous = state.and_then(|state| Mode::parse(&state.mode));
     let mode = match action {
-        Action::Pause if previous == Mode::Off => Mode::Off,
+        Action::Pause if previous == Some(Mode::Off) => Mode::Off,
         Action::Pause => Mode::Advise,
         Action::Resume if can_act => Mode::On,
         Action::Resume => {
@@ -46,23 +44,22 @@ pub(super) fn run(cluster: &mut Cluster, action: Action) -> Result<Switched, Fai
             ));
         }
     };
-    if mode != previous {
+    if Some(mode) != previous {
         let resources = [("", vec![(MODE, Operation::Set, mode.name().to_owned())])];
-        cluster.retrying(|cluster| configs::alter(cluster.any()?, Kind::Broker, &resources))?;
-        cluster.await_brokers(|_, broker| Ok(view(broker)?.is_none_or(|(own, _)| own == mode)));
+        cluster.retrying(|it| configs::alter(entry(it, brokers)?, Kind::Broker, &resources))?;
+        cluster.await_brokers(|_, broker| Ok(mode_of(broker)?.is_none_or(|own| own == mode)));
     }
-    Ok(Switched { mode: mode.name(), previous_mode: previous.name() })
+    Ok(Switched { mode: mode.name(), previous_mode: previous.map(Mode::name) })
 }
 
 impl fmt::Display for Switched {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let is_new = self.mode != self.previous_mode;
+        let is_new = Some(self.mode) != self.previous_mode;
         f.write_str(match Mode::parse(self.mode).unwrap_or_default() {
             Mode::On if is_new => "the autopilot is on",
             Mode::On => "the autopilot is on already",
             Mode::Advise if is_new => {
-                "the autopilot is paused, and only advises\nmoves in progress continue; `corelog \
-                 cluster balance --cancel` cancels those between brokers"
+                "the autopilot is paused: it only advises, and cancels its copies between brokers"
             }
             Mode::Advise => "the autopilot only advises already",
             Mode::Off => "the autopilot is off, and stays so",

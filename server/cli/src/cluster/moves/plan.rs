@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_client::shell;
 use corelog_core::autopilot::figures;
+use corelog_core::autopilot::report::{Report, is_fresh};
 use corelog_core::balance;
 use corelog_core::id::{PartitionIndex, TopicId, TopicPartition};
 use corelog_core::metadata::record::BrokerId;
@@ -105,14 +106,25 @@ fn measure(
     brokers: &mut [balance::Broker],
     partitions: &mut [balance::Partition],
 ) -> bool {
-    let reports = survey.reports().filter_map(|(id, _, it)| Some((id, it.disks.measured()?)));
-    let reports = Vec::from_iter(reports);
-    let reports = reports.iter().map(|(id, report)| (BrokerId(*id), report)).collect();
+    let fresh = survey.reports().filter_map(|(id, _, own)| {
+        let state = own.disks.autopilot.as_ref()?;
+        let [age, round] = [state.report_age_ms, state.interval_ms].map(i64::unsigned_abs);
+        Some((BrokerId(id), own.disks.measured().filter(|_| is_fresh(age, round))?))
+    });
+    let fresh: Vec<(BrokerId, Report)> = fresh.collect();
+    let reports = fresh.iter().map(|(id, report)| (*id, report)).collect();
     let ids = Vec::from_iter(survey.partitions().map(|(topic, partition)| TopicPartition {
         topic: TopicId(topic.id.0),
         index: PartitionIndex(partition.index.cast_unsigned()),
     }));
     let is_measured = figures::apply(&reports, &ids, brokers, partitions);
+    // Until its next report, only a former leader knows the load of a leadership that has moved.
+    let listed = fresh.iter().flat_map(|(_, it)| &it.disks).flat_map(|disk| &disk.listed);
+    let led = listed.filter(|(_, it)| is_measured && it.leader_load > 0);
+    let led = BTreeMap::from_iter(led.map(|(id, it)| (*id, it.leader_load)));
+    for (id, one) in ids.iter().zip(partitions).filter(|(_, one)| one.leader_load == 0) {
+        one.leader_load = led.get(id).copied().unwrap_or(0);
+    }
     // An operator may even out disks that are all fuller than the autopilot would make them.
     let is_all_full = brokers.iter().all(|it| !it.is_available || it.resources.room == Some(0));
     for balance::Broker { resources, .. } in brokers {
@@ -304,6 +316,7 @@ fn unavailable(survey: &Survey, goal: Goal<'_>) -> Vec<String> {
         let state = match &broker.report {
             _ if broker.is_fenced => "is fenced",
             _ if drained.contains(id) => "is drained",
+            _ if survey.sidelined() == Some(*id) => "is sidelined as slow",
             Ok(_) => "has cordoned its directories",
             Err(_) => "does not respond",
         };
@@ -366,7 +379,7 @@ pub(in crate::cluster) fn elections(survey: &Survey, goal: Goal<'_>, moves: &[Mo
 
 #[cfg(test)]
 mod tests {
-    use corelog_core::autopilot::report::{Disk, Figures, Report};
+    use corelog_core::autopilot::report::{Disk, Figures};
     use corelog_core::metadata::record::DirectoryId;
     use corelog_wire::messages::autopilot::AutopilotState;
 
@@ -382,7 +395,14 @@ mod tests {
     #[test]
     fn a_refusal_names_the_topic_and_the_missing_broker() {
         type Fault = fn(&mut Survey);
-        let faults: [(Fault, &str); 4] = [
+        let faults: [(Fault, &str); 5] = [
+            (
+                |survey| {
+                    let state = AutopilotState { sidelined_broker: 4, ..Default::default() };
+                    survey.report_mut(1).disks.autopilot = Some(state);
+                },
+                "is sidelined",
+            ),
             (|survey| survey.broker_mut(4).is_fenced = true, "is fenced"),
             (|survey| survey.set_defaults(&[("drained.nodes", "4")]), "is drained"),
             (|survey| survey.broker_mut(4).report = Err(String::new()), "does not respond"),
@@ -469,7 +489,8 @@ mod tests {
         let hot = plan(&survey);
         assert_eq!([loads(&hot.before), loads(&hot.after)], [Some(200_000_000), Some(100_000_000)]);
         assert!(hot.warnings(&survey, Goal::Balance).is_empty());
-        survey.report_mut(3).disks.autopilot = None;
+        let old = survey.report_mut(3).disks.autopilot.as_mut().expect("a report");
+        old.report_age_ms = 3_600_000;
         let blind = plan(&survey);
         assert_eq!((blind.moves.len(), blind.warnings(&survey, Goal::Balance).len()), (0, 1));
     }

@@ -159,7 +159,7 @@ fn reports(cluster: &Cluster, used: &[u64]) -> Reports {
             free: 100 - used,
             shards: 1,
             replicas: 1,
-            total: Figures { bytes: *used, load: *used, leader_load: 0 },
+            total: Figures { bytes: *used, load: used << 20, leader_load: 0 },
             listed: Vec::new(),
         };
         let report = Report { disks: vec![disk], ..Report::default() }.into();
@@ -174,7 +174,9 @@ fn a_filling_broker_gets_only_the_replicas_that_no_other_can_take() {
     // The racks, the reports, their age in seconds, the factor; the first broker's part of 12
     // leaderships, and whether it has replicas.
     type Row = (usize, &'static [u64], u64, u16, usize, bool);
-    let rows: [Row; 9] = [
+    let rows: [Row; 11] = [
+        (1, &[81, 79, 79, 79], 0, 3, 3, true),
+        (1, &[85, 79, 79, 79], 0, 3, 0, false),
         (1, &[80, 50, 50, 50], 90, 3, 0, false),
         (1, &[79, 50, 50, 50], 0, 3, 3, true),
         (1, &[90, 50, 50, 50], 0, 4, 3, true),

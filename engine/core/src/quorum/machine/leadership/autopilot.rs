@@ -96,7 +96,10 @@ impl Leadership {
             moves.retain(|one| begin_move(draft, one, now));
             moves
         });
-        lines.extend(begun.into_iter().flatten().map(|one| one.line));
+        for one in begun.into_iter().flatten() {
+            cx.node.counters.moves[one.reason as usize] += u64::from(one.replicas.is_some());
+            lines.push(one.line);
+        }
         self.rounds.findings = findings;
         self.rounds.stage = Stage::Committing(Box::new(planner), self.pipeline.end(), lines);
         self.publish_round(cx);

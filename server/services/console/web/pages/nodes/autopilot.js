@@ -78,7 +78,7 @@ function SwitchAction({ isOn }) {
   >
     <p>
       ${wasOn
-        ? "It then only advises, also if a broker dies or is slow. Moves in progress continue."
+        ? "It then only advises, also if a broker dies or is slow. Its copies are cancelled."
         : "It then rebuilds replicas, sidelines a slow broker, and evens out loads and disks."}
     </p>
   <//>`;
