@@ -1,7 +1,7 @@
 //! Decides which heartbeats carry the broker's report: each active controller gets each one once.
 //!
-//! A report makes its heartbeat large. If that fails, as behind a wrong MTU, the next ones are small
-//! again, so that the session lasts.
+//! A report makes its heartbeat large. If that fails, as behind a wrong MTU, the next ones are
+//! small again, so that the session lasts.
 
 use std::sync::Arc;
 

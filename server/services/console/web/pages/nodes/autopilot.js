@@ -55,8 +55,10 @@ const LINE_COLUMNS = [
   {
     key: "text",
     label: "What and why",
-    render: ({ broker, text }) =>
-      html`<${Message} text=${broker === null ? capitalised(text) : `Broker ${broker}: ${text}`} />`,
+    render: ({ broker, text }) => {
+      const sentence = broker === null ? capitalised(text) : `Broker ${broker}: ${text}`;
+      return html`<${Message} text=${sentence} />`;
+    },
   },
   { key: "time_ms", label: "Time", render: (line) => html`<${Time} ms=${line.time_ms} />` },
 ];
