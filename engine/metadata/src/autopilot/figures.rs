@@ -3,7 +3,7 @@
 //! A partition has the median of what its replicas list, so one wrong broker does not change it.
 //! Partitions that no broker lists share the rest of their brokers' totals equally.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::autopilot::report::{Disk, Figures, Report};
 use crate::autopilot::space::{self, BALANCE_LIMIT};
@@ -20,7 +20,7 @@ const MOST_CORES: u64 = 16;
 /// No disk has more bytes. Sums of figures below this do not overflow.
 const MOST_BYTES: u64 = 1 << 54;
 /// No broker has more directories.
-const MOST_DISKS: usize = 256;
+const MOST_DISKS: usize = 1024;
 
 /// Replicas differ, as compaction and retention do not run in step. Sizes contradict each other if
 /// one is over so many times the other, and so many bytes more.
@@ -44,7 +44,7 @@ pub fn apply(
     }
     let sizes = Vec::from_iter(partitions.iter().map(|one| one.bytes));
     let has_sizes = sizes.iter().any(|bytes| *bytes > 0);
-    let rests = estimate(&reports, &Positions::new(ids), partitions);
+    let rests = estimate(&reports, &Positions::new(ids), partitions, &[]);
     if has_sizes {
         partitions.iter_mut().zip(sizes).for_each(|(one, bytes)| one.bytes = bytes);
     }
@@ -67,9 +67,11 @@ pub(crate) fn is_plausible(report: &Report) -> bool {
         (1..MOST_BYTES).contains(&disk.capacity)
             && disk.free <= disk.capacity
             && disk.total.bytes <= (disk.capacity * 16).min(MOST_BYTES)
-            && disk.total.load.saturating_add(disk.total.leader_load) <= most_load
     };
-    most_load > 0 && report.disks.len() <= MOST_DISKS && report.disks.iter().all(is_possible)
+    most_load > 0
+        && total(report).whole_load() <= most_load
+        && report.disks.len() <= MOST_DISKS
+        && report.disks.iter().all(is_possible)
 }
 
 /// The shards of a broker.
@@ -142,11 +144,15 @@ struct Account {
     /// Its replicas, and its leaderships, that no broker lists.
     unknown: u64,
     unknown_led: u64,
-    /// The bytes of the replicas that it lists, by itself and by the medians.
+    /// The bytes of the replicas that it lists, by itself and by the lower medians.
     claimed: u64,
     agreed: u64,
     /// The bytes of its replicas that any broker lists.
     known: u64,
+    /// Those three leave tiered replicas out. These are the bytes that it lists of them.
+    tiered: u64,
+    /// Whether it has replicas outside the ISR, which its totals include.
+    lags: bool,
     /// The sums of the estimates.
     bytes: u64,
     load: u64,
@@ -156,17 +162,22 @@ struct Account {
 type Replica<'a> = (Option<u32>, Option<&'a Figures>);
 
 /// Sets the sizes and loads of partitions whose first replica leads. The reports must be plausible.
+///
+/// The topics that are `tiered`, by their numbers, contradict nobody: a new replica of theirs may
+/// have hardly any bytes.
 pub(crate) fn estimate(
     reports: &BTreeMap<BrokerId, &Report>,
     positions: &Positions,
     partitions: &mut [Partition],
+    tiered: &[bool],
 ) -> BTreeMap<BrokerId, Rest> {
     let (mut accounts, replicas) = gather(reports, positions, partitions);
     let (mut values, mut known) = (Vec::new(), Vec::with_capacity(partitions.len()));
     let mut later = &replicas[..];
     for partition in partitions.iter_mut() {
         let own = later.split_off(..partition.replicas.len()).expect("each replica has an entry");
-        known.push(take_listed(partition, own, &mut accounts, &mut values));
+        let is_tiered = tiered.get(partition.topic) == Some(&true);
+        known.push(take_listed(partition, own, is_tiered, &mut accounts, &mut values));
     }
     // A partition whose brokers have not reported counts as a mean one.
     let (bytes, count) = (reports.values().map(|one| total(one).bytes), replicas.len() as u64);
@@ -212,8 +223,9 @@ fn gather<'a>(
         }));
     }
     starts.push(replicas.len());
+    let lagging = BTreeSet::from_iter(partitions.iter().flat_map(|one| &one.out_of_sync));
     let mut accounts = Vec::new();
-    for (number, report) in (0..).zip(reports.values()) {
+    for (number, (broker, report)) in (0..).zip(reports) {
         let mut total = total(report);
         for (id, figures) in report.disks.iter().flat_map(|disk| &disk.listed) {
             let own = positions.get(*id).map(|at| &mut replicas[starts[at]..starts[at + 1]]);
@@ -222,7 +234,8 @@ fn gather<'a>(
                 _ => subtract(&mut total, *figures),
             }
         }
-        accounts.push(Account { total, unlisted: total, ..Account::default() });
+        let lags = lagging.contains(broker);
+        accounts.push(Account { total, unlisted: total, lags, ..Account::default() });
     }
     (accounts, replicas)
 }
@@ -232,11 +245,13 @@ fn gather<'a>(
 fn take_listed(
     partition: &mut Partition,
     replicas: &[Replica<'_>],
+    is_tiered: bool,
     accounts: &mut [Account],
     values: &mut Vec<u64>,
 ) -> [bool; 2] {
     let entries = || replicas.iter().filter_map(|(_, entry)| *entry);
     let bytes = median(values, entries().map(|one| one.bytes), 0);
+    let lower = median(values, entries().map(|one| one.bytes), 1).unwrap_or(0);
     let load = median(values, entries().map(|one| one.load), 1).unwrap_or(0);
     let leader_load = match replicas.first().and_then(|(_, entry)| *entry) {
         Some(own) if own.leader_load > 0 || entries().all(|one| one.leader_load == 0) => {
@@ -252,10 +267,14 @@ fn take_listed(
         subtract(&mut account.unlisted, entry.copied().unwrap_or(agreed));
         account.unknown += u64::from(bytes.is_none());
         account.unknown_led += u64::from(position == 0 && leader_load.is_none());
+        if is_tiered {
+            account.tiered = account.tiered.saturating_add(entry.map_or(0, |it| it.bytes));
+            continue;
+        }
         account.known = account.known.saturating_add(agreed.bytes);
         if let Some(entry) = entry {
             account.claimed = account.claimed.saturating_add(entry.bytes);
-            account.agreed = account.agreed.saturating_add(agreed.bytes);
+            account.agreed = account.agreed.saturating_add(lower);
         }
     }
     [bytes.is_some(), leader_load.is_some()]
@@ -273,7 +292,8 @@ impl Account {
             load: difference(self.total.load.saturating_add(self.total.leader_load), self.load),
             is_contradicted: exceeds(self.claimed, self.agreed)
                 || exceeds(self.known, self.total.bytes)
-                || exceeds(self.total.bytes, self.bytes),
+                || (!self.lags
+                    && exceeds(self.total.bytes.saturating_sub(self.tiered), self.bytes)),
         }
     }
 }

@@ -168,14 +168,14 @@ impl Loads {
         (sizes + BYTES_WEIGHT * self.load_weight * load) as i128
     }
 
-    /// Whether a move lowers the imbalance, by more than rounding could.
-    pub(super) fn improves(&self, from: usize, to: usize, amounts: Amounts) -> bool {
+    /// Whether a move lowers the imbalance by more than a `margin`, a part of the source's.
+    pub(super) fn improves(&self, from: usize, to: usize, amounts: Amounts, margin: f64) -> bool {
         let (gain, loss) = (self.slope(from, amounts, -0.5), self.slope(to, amounts, 0.5));
-        gain - loss > gain.abs() * 1e-12
+        gain - loss > gain.abs() * margin
     }
 
-    /// Whether a move leaves the load as even as a plan for load would.
-    pub(super) fn keeps_load(&self, from: usize, to: usize, amounts: Amounts) -> bool {
+    /// Whether a move keeps the load within a band, or makes it no less even.
+    pub(super) fn keeps_load(&self, from: usize, to: usize, amounts: Amounts, band: Band) -> bool {
         if amounts[Measure::Load] == 0 {
             return true;
         }
@@ -183,7 +183,7 @@ impl Loads {
         let source_after = source - self.step(from, amounts, Measure::Load);
         let target_after = target + self.step(to, amounts, Measure::Load);
         let (mean, part) = (self.mean(Measure::Load), |percent| self.part(Measure::Load, percent));
-        let Band { above, below, apart } = Band::KEPT;
+        let Band { above, below, apart } = band;
         (target_after <= source && source_after >= target)
             || (target_after <= mean + part(above) && source_after >= mean - part(below))
             || target_after - source_after <= part(apart).max((NOISE_LOAD / 4).into())

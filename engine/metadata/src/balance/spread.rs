@@ -35,12 +35,15 @@ struct Sweep {
     spreads_topic: bool,
     /// Only moves that lower the imbalance of bytes and counts.
     evens_sizes: bool,
+    /// Only moves that are clearly worthwhile, so that no noise in the figures allows one.
+    is_strict: bool,
 }
 
 impl Sweep {
     fn new(measure: Measure, tolerance: i128) -> Sweep {
         let (crosses_mean, spreads_topic, evens_sizes) = (false, false, measure != Measure::Load);
-        Sweep { measure, tolerance, band: None, crosses_mean, spreads_topic, evens_sizes }
+        let (band, is_strict) = (None, false);
+        Sweep { measure, tolerance, band, crosses_mean, spreads_topic, evens_sizes, is_strict }
     }
 }
 
@@ -97,7 +100,7 @@ impl Spreader<'_, '_> {
             let Some(threshold) = threshold else { continue };
             let [begin, end] =
                 self.tolerances(measure, threshold).map(|it| Sweep::new(measure, it));
-            let begins = self.has_move(order, begin);
+            let begins = self.has_move(order, Sweep { is_strict: true, ..begin });
             sweeps.push(if begins { end } else { begin });
             is_uneven |= begins;
         }
@@ -266,6 +269,8 @@ impl Spreader<'_, '_> {
     /// Whether a move serves a sweep, and undoes no higher goal.
     fn is_better(&self, from: usize, to: usize, amounts: Amounts, sweep: Sweep) -> bool {
         let loads = &self.loads;
+        // The smaller margin is for rounding.
+        let (kept, margin) = if sweep.is_strict { (Band::SAFE, 0.02) } else { (Band::KEPT, 1e-12) };
         let evens_load = |[low, _]: [i128; 2]| {
             let [source, target] = [from, to].map(|node| loads.get(node, Measure::Load));
             let steps = [from, to].map(|node| loads.step(node, amounts, Measure::Load));
@@ -274,8 +279,8 @@ impl Spreader<'_, '_> {
                 && (source - target) * 4 >= (steps[0] + steps[1]) * 3
         };
         (!sweep.spreads_topic || self.topic_counts[to] + 1 < self.topic_counts[from])
-            && sweep.band.map_or_else(|| loads.keeps_load(from, to, amounts), evens_load)
-            && (!sweep.evens_sizes || loads.improves(from, to, amounts))
+            && sweep.band.map_or_else(|| loads.keeps_load(from, to, amounts, kept), evens_load)
+            && (!sweep.evens_sizes || loads.improves(from, to, amounts, margin))
     }
 
     /// Whether a broker is above a sweep's band, so that any less loaded one may relieve it.

@@ -31,6 +31,8 @@ impl Band {
     pub(crate) const BEGIN: Band = Band { above: 8, below: 20, apart: 8 };
     /// Moves for bytes and counts keep the load within this one, so they begin none for load.
     pub(crate) const KEPT: Band = Band { above: 5, below: 12, apart: 2 };
+    /// They begin only if one would keep it within this one, so that noise in the load begins none.
+    pub(crate) const SAFE: Band = Band { above: 2, below: 8, apart: 0 };
     /// Moves for load end within this one.
     pub(crate) const END: Band = Band { above: 3, below: 6, apart: 2 };
 }

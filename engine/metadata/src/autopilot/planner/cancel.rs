@@ -14,6 +14,7 @@ use crate::id::TopicPartition;
 use crate::metadata::image::PartitionState;
 use crate::metadata::record::BrokerId;
 use crate::metadata::replica_defaults;
+use crate::placement::{MIGRATING, UNASSIGNED};
 
 /// A move waits so many rounds for its target to restart.
 const RESTART: u64 = 10;
@@ -21,7 +22,7 @@ const RESTART: u64 = 10;
 pub(super) fn cancel(round: Round<'_>, watch: &Watch, flights: &Flights, out: &mut Decision) {
     for (id, flight) in flights.all.iter().filter(|(_, flight)| flight.is_ours()) {
         let Some(state) = round.image.partition(*id) else { continue };
-        let Some(why) = why(round, watch, flight, &state) else { continue };
+        let Some(why) = why(round, watch, *id, flight, &state) else { continue };
         if is_clean(round, *id, &state) && out.moves.len() < MOST_MOVES {
             let (name, targets) = (round.name(*id), words::brokers(state.adding));
             let text = format!("Cancelled the move of {name} to {targets}: {why}.");
@@ -39,6 +40,7 @@ pub(super) fn cancel(round: Round<'_>, watch: &Watch, flights: &Flights, out: &m
 fn why(
     round: Round<'_>,
     watch: &Watch,
+    partition: TopicPartition,
     flight: &Flight,
     state: &PartitionState<'_>,
 ) -> Option<String> {
@@ -52,8 +54,25 @@ fn why(
             let time = words::duration(seen.absent_ms(round));
             return Some(format!("broker {} has been absent for {time}", id.0));
         }
+        if is_offline(round, partition, *id) {
+            return Some(format!("its replica on broker {} is offline", id.0));
+        }
         let percent = seen.pool.percent();
-        seen.is_filling.then(|| format!("the disks of broker {} are {percent}% full", id.0))
+        (seen.is_filling && seen.is_trusted())
+            .then(|| format!("the disks of broker {} are {percent}% full", id.0))
+    })
+}
+
+/// Whether a replica's directory is not among its broker's online ones.
+fn is_offline(round: Round<'_>, partition: TopicPartition, broker: BrokerId) -> bool {
+    let topic = round.image.topic_by_id(partition.topic);
+    let replica = topic.and_then(|it| it.replicas(partition.index).find(|(id, _)| *id == broker));
+    let directory = replica.and_then(|(_, directory)| directory);
+    directory.zip(round.image.broker(broker)).is_some_and(|(directory, broker)| {
+        let online = &broker.directories;
+        ![MIGRATING, UNASSIGNED].contains(&directory)
+            && !online.is_empty()
+            && !online.contains(&directory)
     })
 }
 

@@ -28,19 +28,26 @@ struct Series {
     /// Of the quarter that has begun.
     sum: Values,
     quarters: [Values; QUARTERS],
+    samples: u64,
 }
 
 impl Series {
     fn sample(&mut self, ends_quarter: Option<usize>) {
         self.sum.iter_mut().zip(self.held).for_each(|(sum, value)| *sum += value);
+        self.samples += 1;
         if let Some(quarter) = ends_quarter {
             self.quarters[quarter] = std::mem::take(&mut self.sum);
         }
     }
 
-    fn mean(&self) -> Values {
-        let samples = (DAY / SAMPLE) as f32;
-        [0, 1, 2].map(|at| self.quarters.iter().map(|sums| sums[at]).sum::<f32>() / samples)
+    /// The quarter that has begun has `partial` samples. A new series has the mean of all its own.
+    fn mean(&self, partial: u64) -> Values {
+        let whole = |at: usize| self.quarters.iter().map(|sums| sums[at]).sum::<f32>();
+        [0, 1, 2].map(|at| match self.samples {
+            0 => self.held[at],
+            own if own < DAY / SAMPLE + partial => (whole(at) + self.sum[at]) / own as f32,
+            _ => whole(at) / (DAY / SAMPLE) as f32,
+        })
     }
 }
 
@@ -107,12 +114,14 @@ impl Day {
 
     /// Replaces the figures of the last survey with their means.
     pub(super) fn average(&self, brokers: &mut [Broker], partitions: &mut [Partition]) {
+        let partial = self.samples % SAMPLES_PER_QUARTER;
         for (partition, series) in partitions.iter_mut().zip(self.topics.values().flatten()) {
             [partition.bytes, partition.load, partition.leader_load] =
-                series.mean().map(|value| value as u64);
+                series.mean(partial).map(|value| value as u64);
         }
         for Broker { id, resources, .. } in brokers {
-            let [bytes, load, _] = self.brokers.get(id).map_or([0.0; 3], Series::mean);
+            let [bytes, load, _] =
+                self.brokers.get(id).map_or([0.0; 3], |series| series.mean(partial));
             (resources.other_bytes, resources.other_load) = (bytes as i64, load as i64);
         }
     }

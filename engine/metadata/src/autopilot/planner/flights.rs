@@ -1,5 +1,5 @@
-//! The moves in progress, those that have ended, and the rests that follow. All of it comes from the
-//! image, so a new controller goes on where the last has stopped.
+//! The moves in progress, those that have ended, and the rests that follow. All of it comes from
+//! the image, so a new controller goes on where the last has stopped.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,8 +12,8 @@ use crate::id::{PartitionIndex, Timestamp, TopicPartition};
 use crate::metadata::image::{LastMove, PartitionState, Reason};
 use crate::metadata::record::BrokerId;
 
-/// The rounds for which a partition is not balanced after a move of a replica, of its leadership,
-/// and by an operator.
+/// The rounds for which a partition's replicas are not balanced after one of them has moved, its
+/// leadership after any move, and neither after an operator's.
 const REPLICA_REST: u64 = 240;
 const LEADER_REST: u64 = 30;
 const OPERATOR_REST: u64 = DAY;
@@ -39,7 +39,8 @@ impl Flight {
 /// The brokers that the moves since the last round have touched.
 #[derive(Debug, Default)]
 pub(super) struct Ended {
-    pub(super) brokers: BTreeSet<BrokerId>,
+    /// Each with the partitions that it has got.
+    pub(super) brokers: BTreeMap<BrokerId, Vec<TopicPartition>>,
     /// Whether any of those moves was of a replica.
     pub(super) has_copied: bool,
 }
@@ -48,12 +49,14 @@ pub(super) struct Ended {
 pub(super) struct Flights {
     /// The image's `topics_version` at the last scan, and the time of the last round.
     seen: Option<(u64, Timestamp)>,
-    began: Timestamp,
+
     pub(super) all: BTreeMap<TopicPartition, Flight>,
     /// Each broker's replicas outside the ISR, without those that are being added.
     pub(super) lagging: BTreeMap<BrokerId, usize>,
     /// When the reassignments ended that still cause a rest, and whether they were ours.
     rests: BTreeMap<TopicPartition, (Timestamp, bool)>,
+    /// When an operator's reassignment has last ended.
+    operated_at: Option<Timestamp>,
 }
 
 pub(super) fn is_moving(state: &PartitionState<'_>) -> bool {
@@ -69,7 +72,7 @@ impl Flights {
         let (version, mut ended) = (round.image.topics_version(), Ended::default());
         match self.seen.replace((version, round.wall())) {
             None => {
-                self.began = round.wall();
+                self.inherit(round);
                 self.scan(round);
                 self.recall(round, out);
             }
@@ -145,14 +148,18 @@ impl Flights {
             let Some(state) = round.image.partition(id).filter(|it| !is_moving(it)) else {
                 continue;
             };
-            ended.brokers.extend(before.iter().chain(state.replicas));
+            for broker in before.iter().chain(state.replicas) {
+                let got = ended.brokers.entry(*broker).or_default();
+                got.extend((!before.contains(broker)).then_some(id));
+            }
             let has_copied = !has_same_members(before, state.replicas);
             if has_copied || earlier.contains_key(&id) {
                 ended.has_copied = true;
                 let last = round.image.last_move(id).map_or(reason, |last| last.reason);
                 let is_ours = reason != Reason::Operator && last != Reason::Operator;
-                let is_protected = self.rests.get(&id).is_some_and(|(_, is_ours)| !is_ours);
-                self.rests.insert(id, (round.wall(), is_ours && !is_protected));
+
+                self.rests.insert(id, (round.wall(), is_ours));
+                self.operated_at = if is_ours { self.operated_at } else { Some(round.wall()) };
                 if is_ours && has_copied && out.lines.len() < KEPT {
                     let took = words::duration(round.wall().ms_since(at).unsigned_abs());
                     let (name, route) = (round.name(id), words::route(before, state.replicas));
@@ -161,6 +168,13 @@ impl Flights {
                 }
             }
         }
+    }
+
+    /// Takes over the rests of earlier controllers, before new records replace theirs. The record
+    /// of a leadership may already have replaced that of a replica, so it counts as one.
+    fn inherit(&mut self, round: Round<'_>) {
+        let all = round.image.last_moves();
+        self.rests.extend(all.map(|(id, last)| (id, (last.at, last.reason != Reason::Operator))));
     }
 
     /// The actions of earlier controllers in the last day.
@@ -197,23 +211,30 @@ impl Flights {
 
     /// The partitions whose replicas, or else whose leaders, rest.
     pub(super) fn resting(&self, round: Round<'_>, of_replicas: bool) -> Vec<TopicPartition> {
-        let recorded = round.image.last_moves().filter(|(id, last)| {
-            let age = round.age(last.at);
-            if last.reason == Reason::Operator || age >= REPLICA_REST {
-                return last.reason == Reason::Operator && age < OPERATOR_REST;
-            }
-            let state = round.image.partition(*id);
-            match state.is_some_and(|it| has_same_members(it.replicas, &last.before)) {
-                // The record of a leadership may have replaced that of a replica.
-                true if of_replicas => last.at <= self.began,
-                true => age < LEADER_REST,
-                false => of_replicas,
-            }
+        let recorded = round.image.last_moves().filter(|(_, last)| match last.reason {
+            Reason::Operator => round.age(last.at) < OPERATOR_REST,
+            _ => !of_replicas && round.age(last.at) < LEADER_REST,
         });
         let seen = self.rests.iter().filter(|(_, (at, is_ours))| {
             (of_replicas || !is_ours) && round.age(*at) < rest_after(*is_ours)
         });
         recorded.map(|(id, _)| id).chain(seen.map(|(id, _)| *id)).collect()
+    }
+
+    /// Whether an operator's move is in progress, or has ended within so many rounds.
+    pub(super) fn has_operator(&self, round: Round<'_>, rounds: u64) -> bool {
+        self.all.values().any(|flight| !flight.is_ours())
+            || self.operated_at.is_some_and(|at| round.age(at) < rounds)
+    }
+
+    /// The brokers that operators have emptied, while those moves rest.
+    pub(super) fn emptied(round: Round<'_>) -> Vec<BrokerId> {
+        let is_recent = |last: &&LastMove| {
+            last.reason == Reason::Operator && round.age(last.at) < OPERATOR_REST
+        };
+        let recent = round.image.last_moves().map(|(_, last)| last).filter(is_recent);
+        let before = BTreeSet::from_iter(recent.flat_map(|last| last.before.iter().copied()));
+        before.into_iter().filter(|id| round.image.replica_load(*id).replicas == 0).collect()
     }
 
     /// Says what is in progress, the oldest moves first.

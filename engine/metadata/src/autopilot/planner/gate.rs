@@ -14,6 +14,8 @@ use crate::metadata::record::BrokerId;
 /// gets its leaderships back, and its figures settle.
 pub(super) const WARM_UP: u64 = 20;
 
+const OPERATOR: &str = "Does not balance while an operator moves replicas, or has just done so.";
+
 /// The absent brokers that have not been replaced.
 fn missed(round: Round<'_>, watch: &Watch) -> Vec<BrokerId> {
     watch.those(|id, seen| !seen.is_present() && round.image.replica_load(id).replicas > 0)
@@ -81,10 +83,14 @@ pub(super) fn stops_balance(round: Round<'_>, watch: &Watch, flights: &Flights) 
         let left = words::duration(rounds.saturating_mul(round.settings.interval_ms));
         line(ids, is, &format!("newly started or new to this controller, for another {left}"))
     };
+    let has_replicas = |id| round.image.replica_load(id).replicas > 0;
+    let drained = watch.those(|id, _| round.situation.drained.contains(&id) && has_replicas(id));
     let foreign = watch.those(|id, seen| seen.is_present() && is_foreign(id));
     line(missed(round, watch), is, "absent")
         .or_else(|| line(foreign, ["runs", "run"], "Apache Kafka or an earlier release"))
         .or_else(|| line(Vec::from_iter(round.situation.sidelined), is, "sidelined as slow"))
+        .or_else(|| line(drained, is, "drained"))
+        .or_else(|| flights.has_operator(round, WARM_UP).then(|| OPERATOR.to_owned()))
         .or_else(lagging)
         .or_else(new)
         .or_else(|| line(doubted(Doubt::Missing), ["has", "have"], "no fresh report"))

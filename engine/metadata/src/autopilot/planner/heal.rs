@@ -40,7 +40,7 @@ impl Needs {
 #[derive(Debug, Default)]
 pub(super) struct Healer {
     needs: Needs,
-    /// Whether it had moves to make. Otherwise it stands until the needs change, or the next survey.
+    /// Whether it had moves. If not, it stands until the needs change or a survey is made.
     is_busy: bool,
     lines: Vec<Line>,
     findings: Vec<Finding>,
@@ -141,7 +141,7 @@ impl Healer {
             let text = format!("Does not repair {what}: {why}.");
             self.lines.push(round.line(Stance::Declines, Reason::Repair.name(), text));
             let problem = format!("the autopilot cannot repair {what}: {why}");
-            self.findings.extend(remedy.map(|it| Finding::note("repair_blocked", problem, it)));
+            self.findings.extend(remedy.map(|it| Finding::note("rebuild_blocked", problem, it)));
         }
     }
 
@@ -163,7 +163,7 @@ impl Healer {
         if excess.is_empty() {
             return;
         }
-        survey.open(|traits| traits.is_free, &[]);
+        survey.open(|traits| traits.may_relieve, &[]);
         let brokers = cx.brokers(survey, Reason::Disk, Seen::is_candidate);
         let mut wishes = Vec::new();
         for one in stage::plan(&brokers, &survey.partitions, Stage::Relieve(&excess)).moves {

@@ -95,6 +95,9 @@ impl<'a> Launcher<'a> {
     ) -> Launcher<'a> {
         let (slots, reserved, memory) = Default::default();
         let mut launcher = Launcher { round, watch, flights, day, out, slots, reserved, memory };
+        for (id, seen) in watch.brokers.iter().filter(|(_, seen)| seen.unreported() > 0) {
+            launcher.reserve(&[*id], seen.unreported());
+        }
         for (id, flight) in &flights.all {
             launcher.reserve(&flight.adding, day.bytes(*id));
             let state = round.image.partition(*id).filter(|it| it.leader != BrokerId::NONE);
@@ -168,7 +171,7 @@ impl<'a> Launcher<'a> {
             let most = if holder == Holder::Cluster { CLUSTER_SLOTS } else { BROKER_SLOTS };
             self.slots.get(&holder).map_or(0, |it| it[urgency(wish.reason)]) + slots(bytes) <= most
         };
-        let is_ready = |seen: &Seen| seen.is_candidate() && seen.is_trusted() && seen.is_current;
+        let is_ready = |seen: &Seen| seen.is_ready(wish.reason <= Reason::Disk);
         if self.out.moves.len() >= MOST_MOVES
             || !(added.is_empty() || holders(state.leader, &added).all(has_slots))
             || !added.iter().all(|id| self.watch.is(*id, is_ready))
@@ -216,8 +219,9 @@ impl<'a> Launcher<'a> {
 
     /// The line for the wishes that must wait for the moves in progress.
     pub(super) fn backlog(&self, wishes: &[Wish]) -> Option<Line> {
-        let (kind, count) = (wishes.first()?.reason.name(), words::counted(wishes.len(), "move"));
-        let text = format!("Has planned {count} more, with {} to copy.", self.volume(wishes));
+        let (kind, count) =
+            (wishes.first()?.reason.name(), words::counted(wishes.len(), "more move"));
+        let text = format!("Has planned {count}, with {} to copy.", self.volume(wishes));
         Some(self.round.line(Stance::Does, kind, text))
     }
 

@@ -16,9 +16,12 @@ use crate::metadata::record::BrokerId;
 
 /// Percentages of the mean load. A broker above the first or below the last begins a correction.
 /// That also relieves those above the second, so that none stays just below the first.
-const BUSY: u64 = 107;
+const BUSY: u64 = 108;
 const WARM: u64 = 104;
 const IDLE: u64 = 80;
+
+/// For so many rounds after a correction or a move of replicas, the second of those begins one too.
+const SETTLING: u64 = 60;
 
 /// The rounds between plans that find nothing double up to this.
 const LONGEST_PAUSE: u64 = 40;
@@ -31,6 +34,8 @@ pub(super) struct Leaders {
     range: [(u64, i32); 2],
     next_plan: u64,
     pause: u64,
+    /// The rounds that are left of [`SETTLING`].
+    settling: u64,
     /// Whether the load is uneven although the last plan found no move.
     pub(super) are_exhausted: bool,
     lines: Vec<Line>,
@@ -48,7 +53,7 @@ impl Leaders {
             (load + seen.usual.load as f64, shards + seen.usual.shards as f64)
         });
         self.streaks.retain(|id, _| watch.is(*id, counts));
-        self.range = [(u64::MAX, 0), (0, 0)];
+        (self.range, self.settling) = ([(u64::MAX, 0), (0, 0)], self.settling.saturating_sub(1));
         for (id, seen) in counted() {
             let (own, fair) = (seen.latest.load as f64, load * seen.usual.shards as f64 / shards);
             let percent = own * 100.0 / fair.max(1.0);
@@ -69,7 +74,8 @@ impl Leaders {
     }
 
     fn is_uneven(&self) -> bool {
-        self.streaks.values().any(|[busy, _, idle]| *busy.max(idle) >= PERSISTENT)
+        let above = usize::from(self.settling > 0);
+        self.streaks.values().any(|streaks| streaks[above].max(streaks[2]) >= PERSISTENT)
     }
 
     pub(super) fn wants_survey(&self, round: Round<'_>) -> bool {
@@ -78,6 +84,7 @@ impl Leaders {
 
     /// Plans again soon, since other replicas allow other leaders.
     pub(super) fn wake(&mut self, round: Round<'_>) {
+        self.settling = SETTLING;
         (self.pause, self.next_plan) = (0, self.next_plan.min(round.number + PERSISTENT));
     }
 
@@ -96,8 +103,10 @@ impl Leaders {
         let thresholds = Thresholds { load: Some([Band::END; 2]), bytes: None, count: None };
         let wishes = wishes(cx, survey, thresholds, &focus);
         self.lines.clear();
-        self.are_exhausted = wishes.is_empty();
-        if wishes.is_empty() {
+        let is_gross = |[busy, _, idle]: &[u64; 3]| *busy.max(idle) >= PERSISTENT;
+        let is_gross = self.streaks.values().any(is_gross);
+        self.are_exhausted = wishes.is_empty() && is_gross;
+        if self.are_exhausted {
             let [(least, idlest), (most, busiest)] = self.range;
             let text = format!(
                 "Moves no leadership, as none that may move would even out the load: broker \
@@ -111,6 +120,7 @@ impl Leaders {
         self.pause = if has_moved { 0 } else { self.pause * 2 }.clamp(PERSISTENT, LONGEST_PAUSE);
         self.next_plan = cx.round.number + self.pause;
         if has_moved {
+            self.settling = if is_gross { SETTLING } else { self.settling };
             begin(cx, survey, &wishes);
         }
     }

@@ -1,5 +1,5 @@
 //! Decides, once in each round, which replicas and leaderships move between brokers
-//! (docs/design/autopilot.md). `balance` chooses the moves; this decides when, and by which figures.
+//! (docs/design/autopilot.md). `balance` chooses the moves; this decides when, and by what.
 //!
 //! Modules, lowest first:
 //!
@@ -39,7 +39,7 @@ use leaders::Leaders;
 use replicas::Replicas;
 use round::{EXAMPLES, Round};
 use survey::Survey;
-use watch::Watch;
+use watch::{Seen, Watch};
 
 /// The planner of one term of a controller. All that must outlast it is in the metadata.
 #[derive(Debug, Default)]
@@ -64,14 +64,17 @@ impl Planner {
         let round = Round { situation, image, settings: Settings::of(image), number: self.rounds };
         self.rounds += 1;
         let ended = self.flights.update(round, &mut out);
-        self.watch.update(round, self.flights.lagging.keys().copied(), ended.brokers.into_iter());
+        let moved = ended.brokers.iter().map(|(id, got)| {
+            (*id, got.iter().map(|it| self.day.bytes(*it)).fold(0, u64::saturating_add))
+        });
+        self.watch.update(round, self.flights.lagging.keys().copied(), moved);
         cancel::cancel(round, &self.watch, &self.flights, &mut out);
         if round.settings.mode == Mode::Off {
             (self.day, self.healer, self.leaders, self.replicas) = Default::default();
             return out;
         }
         self.leaders.observe(&self.watch);
-        self.replicas.observe(round, &self.watch);
+        self.replicas.observe(round, &self.watch, &self.flights, ended.has_copied);
         if ended.has_copied {
             self.leaders.wake(round);
             self.replicas.wake(round);
@@ -98,7 +101,8 @@ impl Planner {
         let is_sample = round.number.is_multiple_of(SAMPLE);
         let is_unsized = self.flights.all.keys().any(|id| !self.day.knows(*id));
         let mut survey = None;
-        if is_sample || is_unsized || (is_wanted && !is_stopped) {
+        let has_jump = self.watch.brokers.values().any(Seen::needs_comparison);
+        if is_sample || is_unsized || has_jump || (is_wanted && !is_stopped) {
             let survey = survey.insert(Survey::new(round, &mut self.watch));
             self.day.note(survey, &self.watch);
             self.hot = hot_partitions(round, survey);
@@ -116,6 +120,7 @@ impl Planner {
             round.decline(&mut cx.out, "balance", text);
             return cx.out;
         }
+        survey.iter_mut().for_each(|survey| self.replicas.anticipate(survey));
         let were_exhausted = self.leaders.are_exhausted;
         self.leaders.run(&mut cx, survey.as_mut());
         if self.leaders.are_exhausted && !were_exhausted && !self.day.is_complete() {

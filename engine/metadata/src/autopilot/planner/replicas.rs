@@ -27,10 +27,11 @@ const LIFETIME: u64 = 480;
 /// A difference of bytes must exceed this part of the mean disk, within these bounds.
 const FLOOR: (u64, u64, u64) = (1000, 4 << 20, 1 << 30);
 
-const COUNT: Threshold = Threshold { begin: 10, end: 2, floor: 3 };
+const COUNT: Threshold = Threshold { begin: 15, end: 4, floor: 3 };
 
 /// Until a whole day has been seen, a wave cannot be told from a lasting load. So only a gross
-/// imbalance begins moves for load, and only if leaderships cannot correct it.
+/// imbalance begins moves for load, only if leaderships cannot correct it, and only in a cluster
+/// that has changed.
 const GROSS: [Band; 2] =
     [Band { above: 25, below: 25, apart: 40 }, Band { above: 8, below: 15, apart: 15 }];
 
@@ -47,6 +48,10 @@ pub(super) struct Replicas {
     is_unfinished: bool,
     /// Whether the last plan had moves. Only a second plan in a row begins any.
     is_confirming: bool,
+    /// The numbers of brokers and of partitions.
+    size: Option<(usize, u64)>,
+    /// Whether this planner has seen those change, or a replica move.
+    has_changed: bool,
     next_plan: u64,
     pause: u64,
     lines: Vec<Line>,
@@ -54,14 +59,34 @@ pub(super) struct Replicas {
 
 impl Replicas {
     /// Drops a plan that no longer fits the cluster.
-    pub(super) fn observe(&mut self, round: Round<'_>, watch: &Watch) {
+    pub(super) fn observe(
+        &mut self,
+        round: Round<'_>,
+        watch: &Watch,
+        flights: &Flights,
+        has_copied: bool,
+    ) {
+        let size = (watch.brokers.len(), round.image.partition_count());
+        self.has_changed |= has_copied || self.size.replace(size).is_some_and(|old| old != size);
         let candidates = watch.those(|_, seen| seen.is_candidate());
-        let is_old = round.number >= self.planned.0 + LIFETIME || !round.acts();
+        let is_old = round.number >= self.planned.0 + LIFETIME
+            || !round.acts()
+            || flights.has_operator(round, 1);
         if candidates != self.planned.2 || (is_old && !self.queue.is_empty()) {
             self.is_unfinished |= !self.queue.is_empty();
             (self.planned.2, self.is_confirming) = (candidates, false);
             self.queue.clear();
             self.wake(round);
+        }
+    }
+
+    /// Counts the queue as done, so that leaderships correct only what it will leave uneven.
+    pub(super) fn anticipate(&self, survey: &mut Survey) {
+        for wish in &self.queue {
+            let is_unchanged = |at: &usize| survey.traits[*at].is_free;
+            if let Some(position) = survey.positions.get(wish.id).filter(is_unchanged) {
+                survey.place(position, wish.after.clone());
+            }
         }
     }
 
@@ -106,6 +131,8 @@ impl Replicas {
         let round = cx.round;
         survey.open(|it| it.is_free && !it.is_hot, &cx.flights.resting(round, true));
         let mut brokers = cx.brokers(survey, Reason::Bytes, Seen::is_candidate);
+        let emptied = Flights::emptied(round);
+        brokers.iter_mut().for_each(|one| one.is_available &= !emptied.contains(&one.id));
         let stage = Stage::Replicas(self.thresholds(cx, &brokers, leaders_are_exhausted));
         let mut staged = if cx.day.is_complete() {
             let mut partitions = survey.partitions.clone();
@@ -114,6 +141,11 @@ impl Replicas {
         } else {
             stage::plan(&brokers, &survey.partitions, stage)
         };
+        // Replicas that have only traded places change the leader, which is not this plan's matter.
+        let copies = |one: &Move| {
+            one.replicas.iter().any(|id| !survey.partitions[one.partition].replicas.contains(id))
+        };
+        staged.moves.retain(copies);
         staged.moves.sort_by_key(|one| one.cause);
         let mut wishes = Vec::from_iter(staged.moves.iter().map(|it| wish(survey, &staged, it)));
         self.lines.clear();
@@ -148,17 +180,18 @@ impl Replicas {
     ) -> Thresholds {
         let goes_on = |cause| self.is_unfinished && self.planned.1.contains(&cause);
         let resumed = |cause, it: Threshold| Threshold {
-            begin: if goes_on(cause) { 5 } else { it.begin },
+            begin: if goes_on(cause) { it.end + 2 } else { it.begin },
             ..it
         };
         let spaces = brokers.iter().filter(|one| one.is_available).map(|one| one.resources.space);
         let space = spaces.clone().fold(0, u64::saturating_add) / spaces.count().max(1) as u64;
         let floor = (space / FLOOR.0).clamp(FLOOR.1, FLOOR.2);
-        let (load, begin) = match cx.day.is_complete() {
-            true => (Some([Band::BEGIN, Band::END]), 8),
-            false => ((leaders_are_exhausted || goes_on(Cause::Load)).then_some(GROSS), 20),
+        let is_gross = leaders_are_exhausted && self.has_changed;
+        let (load, begin, end) = match cx.day.is_complete() {
+            true => (Some([Band::BEGIN, Band::END]), 8, 3),
+            false => ((is_gross || goes_on(Cause::Load)).then_some(GROSS), 20, 5),
         };
-        let bytes = Some(resumed(Cause::Bytes, Threshold { begin, end: 2, floor }));
+        let bytes = Some(resumed(Cause::Bytes, Threshold { begin, end, floor }));
         Thresholds { load, bytes, count: Some(resumed(Cause::Count, COUNT)) }
     }
 

@@ -12,6 +12,9 @@ use crate::id::{BrokerEpoch, Instant};
 use crate::metadata::image::RegisteredBroker;
 use crate::metadata::record::{BrokerId, DirectoryId};
 
+/// A report is stale if it lacks a change from so many rounds ago, and at least so many ms.
+const STALE: (u64, u64) = (12, 40_000);
+
 /// The reports whose median a new one is compared with.
 const RECENT: usize = 9;
 
@@ -58,10 +61,14 @@ pub(super) struct Seen {
     pub(super) doubt: Option<Doubt>,
     doubted_rounds: u64,
     is_contradicted: bool,
+    /// Whether its bytes have jumped since they were last compared.
+    has_jumped: bool,
     /// Its reports must show the image of this version, in which its last move had ended.
     horizon: u64,
     /// Whether its report does.
     pub(super) is_current: bool,
+    /// The bytes of the copies that its report does not show yet, by the version of their end.
+    arrivals: VecDeque<(u64, u64)>,
     reported_at: Option<Instant>,
     /// Whether its report has come since the last round.
     pub(super) has_news: bool,
@@ -97,10 +104,26 @@ impl Seen {
 
     /// Whether its report is trusted, and within a factor of two of its recent ones.
     pub(super) fn is_steady(&self) -> bool {
-        let is_near = |a: u64, b: u64, floor: u64| a.max(b) / 2 <= a.min(b).saturating_add(floor);
         self.is_trusted()
             && is_near(self.latest.load, self.usual.load, NOISE_LOAD)
             && is_near(self.latest.bytes, self.usual.bytes, JUMP_BYTES)
+    }
+
+    /// Whether its report must now be compared with its peers' figures.
+    pub(super) fn needs_comparison(&self) -> bool {
+        self.has_jumped && self.is_current
+    }
+
+    /// Whether a move may begin to give it a replica. An urgent one cannot wait for a pause in the
+    /// other moves.
+    pub(super) fn is_ready(&self, is_urgent: bool) -> bool {
+        let is_known = self.is_current || (is_urgent && !self.has_jumped);
+        self.is_candidate() && self.is_trusted() && is_known
+    }
+
+    /// The bytes that it has got since its report.
+    pub(super) fn unreported(&self) -> u64 {
+        self.arrivals.iter().map(|(_, bytes)| *bytes).fold(0, u64::saturating_add)
     }
 
     /// The bytes that a relief must take off it.
@@ -113,6 +136,7 @@ impl Seen {
         let epoch = broker.filter(|one| one.is_active()).map(|one| one.epoch);
         if std::mem::replace(&mut self.epoch, epoch) != epoch {
             (self.up_rounds, self.filling, self.is_filling) = (0, 0, false);
+            self.arrivals.clear();
             self.recent.clear();
         }
         self.up_rounds += u64::from(epoch.is_some());
@@ -129,10 +153,16 @@ impl Seen {
     }
 
     /// Returns the report, unless it is missing or impossible.
-    fn judge<'a>(&mut self, round: Round<'_>, it: Option<&'a Received>) -> Option<&'a Report> {
+    fn judge<'a>(
+        &mut self,
+        round: Round<'_>,
+        it: Option<&'a Received>,
+        oldest: u64,
+    ) -> Option<&'a Report> {
         let now = round.situation.now.instant;
         let it = it.filter(|it| Some(it.epoch) == self.epoch && it.is_fresh(now, round.settings));
         let shown = |it: &Received| u64::try_from(it.report.metadata_offset.0.saturating_add(1));
+        let it = it.filter(|it| shown(it).ok().is_none_or(|version| version >= oldest));
         let good = it.filter(|it| {
             shown(it).is_ok_and(|version| version <= round.image.version())
                 && figures::is_plausible(&it.report)
@@ -144,6 +174,9 @@ impl Seen {
         };
         self.doubted_rounds = if self.doubt.is_some() { self.doubted_rounds + 1 } else { 0 };
         self.is_current = good.is_some_and(|it| shown(it).is_ok_and(|it| it >= self.horizon));
+        if let Some(Ok(shown)) = good.map(shown) {
+            self.arrivals.retain(|(version, _)| *version > shown);
+        }
         self.has_news = good.is_some_and(|it| self.reported_at.replace(it.at) != Some(it.at));
         good.map(|it| &*it.report)
     }
@@ -152,7 +185,7 @@ impl Seen {
         let total = figures::total(report);
         self.latest = Totals {
             bytes: total.bytes,
-            load: total.load + total.leader_load,
+            load: total.whole_load(),
             space: pool.space,
             shards: figures::shards(report),
             room: pool.room(LIMIT),
@@ -160,6 +193,8 @@ impl Seen {
             excess: pool.excess(LIMIT),
         };
         if self.has_news || self.recent.is_empty() {
+            let is_far = |before: &Totals| !is_near(total.bytes, before.bytes, JUMP_BYTES);
+            self.has_jumped |= self.recent.front().is_none_or(is_far);
             self.recent.truncate(RECENT - 1);
             self.recent.push_front(self.latest);
             let median = |of: fn(&Totals) -> u64| {
@@ -185,6 +220,10 @@ impl Seen {
     }
 }
 
+fn is_near(a: u64, b: u64, floor: u64) -> bool {
+    a.max(b) / 2 <= a.min(b).saturating_add(floor)
+}
+
 fn is_cordoned(broker: &RegisteredBroker, directory: DirectoryId) -> bool {
     broker.cordoned_directories.as_ref().is_some_and(|all| all.contains(&directory))
 }
@@ -193,29 +232,41 @@ fn is_cordoned(broker: &RegisteredBroker, directory: DirectoryId) -> bool {
 #[derive(Debug, Default)]
 pub(super) struct Watch {
     pub(super) brokers: BTreeMap<BrokerId, Seen>,
+    /// Two earlier versions of the topics. Reports must show the older one.
+    versions: [(Instant, u64); 2],
 }
 
 impl Watch {
-    /// `lagging` brokers have replicas outside the ISR, and a move of the `moved` ones has ended.
+    /// `lagging` brokers have replicas outside the ISR, and a move of the `moved` ones has ended,
+    /// which has brought each so many bytes.
     pub(super) fn update(
         &mut self,
         round: Round<'_>,
         lagging: impl Iterator<Item = BrokerId>,
-        moved: impl Iterator<Item = BrokerId>,
+        moved: impl Iterator<Item = (BrokerId, u64)>,
     ) {
         let (image, horizon) = (round.image, round.image.topics_version());
         for id in image.brokers().map(|one| one.id).chain(lagging) {
             self.brokers.entry(id).or_insert_with(|| Seen { horizon, ..Seen::default() });
         }
-        for id in moved {
-            self.brokers.entry(id).or_default().horizon = horizon;
+        for (id, bytes) in moved {
+            let seen = self.brokers.entry(id).or_default();
+            seen.horizon = horizon;
+            seen.arrivals.extend((bytes > 0).then_some((horizon, bytes)));
         }
         self.brokers
             .retain(|id, _| image.broker(*id).is_some() || image.replica_load(*id).replicas > 0);
-        let mut reports = BTreeMap::new();
+        let now = round.situation.now.instant;
+        let stale_ms = round.settings.interval_ms.saturating_mul(STALE.0).max(STALE.1);
+        if now.ms_since(self.versions[1].0) >= stale_ms {
+            self.versions = [self.versions[1], (now, horizon)];
+        }
+        let (mut reports, oldest) = (BTreeMap::new(), self.versions[0].1);
         for (id, seen) in &mut self.brokers {
             seen.see(round, *id);
-            reports.extend(seen.judge(round, round.situation.reports.get(id)).map(|it| (*id, it)));
+            reports.extend(
+                seen.judge(round, round.situation.reports.get(id), oldest).map(|it| (*id, it)),
+            );
         }
         let is_cordoned =
             |id, directory| image.broker(id).is_some_and(|one| is_cordoned(one, directory));
@@ -237,7 +288,7 @@ impl Watch {
     pub(super) fn compare(&mut self, rests: &BTreeMap<BrokerId, Rest>) {
         for (id, seen) in &mut self.brokers {
             if let Some(rest) = rests.get(id).filter(|_| seen.is_current) {
-                seen.is_contradicted = rest.is_contradicted;
+                (seen.is_contradicted, seen.has_jumped) = (rest.is_contradicted, false);
                 seen.doubt = rest.is_contradicted.then_some(Doubt::Contradicted);
             }
         }
