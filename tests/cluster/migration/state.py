@@ -61,6 +61,9 @@ def describe(site: Site, admin: Admin) -> set[str]:
         facts.add(heading + re.sub(" synonyms=.*", "", line.removeprefix(heading)))
     # A decommission under Corelog's controllers leaves this list empty, and Java brokers hide it.
     facts = {fact for fact in facts if not re.search(r"drained\.nodes=(null)? ", fact)}
+    # Java brokers hide this value too, so they show only that the config is kept.
+    facts = {fact.replace("autopilot=null sensitive=true", "autopilot=on sensitive=false")
+             for fact in facts}
     metadata = ask(broker, "Metadata", 12, topics=None)
     facts |= {f"{one.name} {one.topic_id} {[len(part.replica_nodes) for part in one.partitions]}"
               for one in metadata.topics}
