@@ -85,6 +85,8 @@ pub(super) struct Loads {
     unit_squared: f64,
     /// The square of the bytes that a unit of load is worth; 0 if all load is noise.
     load_weight: f64,
+    /// A hundredth of the mean load.
+    load_percent: i128,
 }
 
 impl Loads {
@@ -100,6 +102,7 @@ impl Loads {
             mean: Amounts::default(),
             unit_squared: 0.0,
             load_weight: 0.0,
+            load_percent: 0,
         };
         for (partition, replicas) in layout.replicas.iter().enumerate() {
             let amounts = loads.amounts(layout, partition);
@@ -118,11 +121,17 @@ impl Loads {
         let count = sum[Measure::Count].max(1);
         let unit = (sum[Measure::Bytes] / count).max(NOISE_BYTES.into()) as f64;
         loads.unit_squared = unit * unit;
-        if loads.mean(Measure::Load) > NOISE_LOAD.into() {
+        loads.load_percent = loads.part(Measure::Load, 1);
+        if loads.has_load() {
             let worth = unit * count as f64 / sum[Measure::Load] as f64;
             loads.load_weight = worth * worth;
         }
         loads
+    }
+
+    /// Whether the load is more than noise.
+    pub(super) fn has_load(&self) -> bool {
+        self.mean(Measure::Load) > NOISE_LOAD.into()
     }
 
     /// What moves with one replica, or one leadership, of a partition.
@@ -182,7 +191,8 @@ impl Loads {
         let (source, target) = (self.get(from, Measure::Load), self.get(to, Measure::Load));
         let source_after = source - self.step(from, amounts, Measure::Load);
         let target_after = target + self.step(to, amounts, Measure::Load);
-        let (mean, part) = (self.mean(Measure::Load), |percent| self.part(Measure::Load, percent));
+        let (mean, part) =
+            (self.mean(Measure::Load), |percent: u64| self.load_percent * i128::from(percent));
         let Band { above, below, apart } = band;
         (target_after <= source && source_after >= target)
             || (target_after <= mean + part(above) && source_after >= mean - part(below))

@@ -1,9 +1,10 @@
 //! Plans reassignments: an even spread over brokers and racks, the evacuation of a broker, or
 //! another replication factor.
 //!
-//! A plan depends only on its input. Planning again on its result gives an empty plan, so an
-//! interrupted command needs no stored state. Commands call [`plan`]. The autopilot takes the same
-//! stages one at a time, with thresholds of its own (docs/design/autopilot.md).
+//! A plan depends only on its input. Planning again on its result gives an empty plan, or a small
+//! one where load counts, so an interrupted command needs no stored state. Commands call [`plan`].
+//! The autopilot takes the same stages one at a time, with thresholds of its own
+//! (docs/design/autopilot.md).
 
 mod layout;
 mod loads;

@@ -14,7 +14,11 @@ use super::ranking::{RACKS, Ranking};
 use super::thresholds::{Band, NOISE_BYTES, NOISE_LOAD, Threshold, Thresholds};
 
 /// Moves for load can make bytes uneven again. The two alternate at most so often.
-const TURNS: usize = 8;
+const TURNS: usize = 3;
+
+/// Where load counts, sweeps are repeated at most so often. Each makes room for a few more moves in
+/// the next, and without a bound their number would grow with the partitions.
+const REPEATS: usize = 2;
 
 /// A unit of load is worth the copy of so many bytes. It repays that work within a week.
 const BYTES_PER_LOAD: i128 = 1 << 20;
@@ -114,7 +118,11 @@ impl Spreader<'_, '_> {
                 self.sweep(order, Sweep { crosses_mean, spreads_topic, ..sweep });
             }
         }
-        while sweeps.iter().filter(|sweep| self.sweep(order, **sweep)).count() > 0 {}
+        for _ in 0..if self.loads.has_load() { REPEATS } else { usize::MAX } {
+            if sweeps.iter().filter(|sweep| self.sweep(order, **sweep)).count() == 0 {
+                break;
+            }
+        }
     }
 
     /// The differences at which moves begin and end.
@@ -149,7 +157,11 @@ impl Spreader<'_, '_> {
                 self.sweep(&order, Sweep { crosses_mean, evens_sizes, ..end });
             }
         }
-        while self.sweep(&order, end) {}
+        for _ in 0..REPEATS {
+            if !self.sweep(&order, end) {
+                break;
+            }
+        }
         true
     }
 
