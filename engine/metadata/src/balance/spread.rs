@@ -5,6 +5,7 @@
 //! with the smallest, and those for load with the most load for their bytes, which copies the
 //! fewest bytes. Load has priority: no move for bytes or counts makes it uneven.
 
+use std::cell::Cell;
 use std::cmp::Reverse;
 
 use super::Cause;
@@ -51,6 +52,31 @@ impl Sweep {
     }
 }
 
+/// The replicas that could not leave a broker in this sweep, because the load would become uneven.
+/// Heavier ones could not either, so they are not tried.
+#[derive(Clone, Copy, Debug, Default)]
+struct Refusals {
+    /// The number and the load of the latest ones.
+    count: i128,
+    sum: i128,
+    /// The mean load of those before.
+    bar: Option<i128>,
+}
+
+impl Refusals {
+    /// Partitions differ in the targets that they allow, so it takes so many to set the bar.
+    const BATCH: i128 = 16;
+
+    fn with(self, load: i128) -> Refusals {
+        match (self.count + 1, self.sum + load) {
+            (Refusals::BATCH, sum) => {
+                Refusals { bar: Some(sum / Refusals::BATCH), ..Refusals::default() }
+            }
+            (count, sum) => Refusals { count, sum, ..self },
+        }
+    }
+}
+
 struct Spreader<'a, 'b> {
     layout: &'a mut Layout<'b>,
     subject: Subject,
@@ -61,6 +87,9 @@ struct Spreader<'a, 'b> {
     range: (i128, i128),
     /// Each broker's share of the current topic.
     topic_counts: Vec<i64>,
+    refusals: Vec<Cell<Refusals>>,
+    /// Whether the search for a target has met one that only the load forbids.
+    has_refused: Cell<bool>,
 }
 
 /// Moves until no move is worthwhile.
@@ -78,6 +107,8 @@ pub(super) fn even_out(
         ranking: Ranking::default(),
         range: (0, 0),
         topic_counts,
+        refusals: Vec::new(),
+        has_refused: Cell::new(false),
     };
     for _ in 0..TURNS {
         spreader.even_sizes(order, thresholds);
@@ -191,6 +222,7 @@ impl Spreader<'_, '_> {
     fn rank(&mut self, sweep: Sweep) -> bool {
         self.ranking = Ranking::new(self.layout, |node| self.loads.get(node, sweep.measure));
         self.range = self.ranking.range();
+        self.refusals = vec![Cell::default(); self.layout.nodes.len()];
         let (least, most) = self.range;
         most - least > sweep.tolerance
             && sweep.band.is_none_or(|[low, high]| least < low || most > high)
@@ -233,9 +265,18 @@ impl Spreader<'_, '_> {
     /// The position of the replica to move and its new broker, across the widest difference.
     fn find(&self, partition: usize, sweep: Sweep) -> Option<(usize, usize)> {
         let load = |node: usize| self.loads.get(node, sweep.measure);
+        let amounts = self.loads.amounts(self.layout, partition);
         let sources = self.subject.of(&self.layout.replicas[partition]).iter().copied().enumerate();
         let moves = sources.filter_map(|(position, from)| {
-            let to = self.destination(partition, from, sweep)?;
+            let (weight, refusals) = (amounts[Measure::Load], &self.refusals[from]);
+            if refusals.get().bar.is_some_and(|bar| weight >= bar) {
+                return None;
+            }
+            let to = self.destination(partition, from, sweep);
+            if self.has_refused.take() && to.is_none() {
+                refusals.set(refusals.get().with(weight));
+            }
+            let to = to?;
             Some((load(from) - load(to), position, to))
         });
         moves.max().map(|(_, position, to)| (position, to))
@@ -283,6 +324,11 @@ impl Spreader<'_, '_> {
         let loads = &self.loads;
         // The smaller margin is for rounding.
         let (kept, margin) = if sweep.is_strict { (Band::SAFE, 0.02) } else { (Band::KEPT, 1e-12) };
+        let keeps_load = || {
+            let keeps = loads.keeps_load(from, to, amounts, kept);
+            self.has_refused.set(self.has_refused.get() || !keeps);
+            keeps
+        };
         let evens_load = |[low, _]: [i128; 2]| {
             let [source, target] = [from, to].map(|node| loads.get(node, Measure::Load));
             let steps = [from, to].map(|node| loads.step(node, amounts, Measure::Load));
@@ -291,7 +337,7 @@ impl Spreader<'_, '_> {
                 && (source - target) * 4 >= (steps[0] + steps[1]) * 3
         };
         (!sweep.spreads_topic || self.topic_counts[to] + 1 < self.topic_counts[from])
-            && sweep.band.map_or_else(|| loads.keeps_load(from, to, amounts, kept), evens_load)
+            && sweep.band.map_or_else(keeps_load, evens_load)
             && (!sweep.evens_sizes || loads.improves(from, to, amounts, margin))
     }
 

@@ -57,7 +57,7 @@ fn a_balance_of_a_hundred_brokers_is_even_and_copies_little() {
 }
 
 #[test]
-#[ignore = "for timing, in a release build"]
+#[ignore = "for timing"]
 fn planning_time() {
     let times = [10_000, 100_000].map(|partitions| {
         let shape = Shape { brokers: 100, racks: 5, partitions, has_waves: false };

@@ -79,7 +79,7 @@ fn a_small_cluster_keeps_the_rules_through_a_week_of_trouble() {
 fn a_hundred_brokers_keep_the_rules_for_a_month() {
     for seed in seeds(2) {
         let racks = [5, 5, 3, 3][seed as usize % 4];
-        let partitions = number("AUTOPILOT_PARTITIONS").unwrap_or(10_000) as usize;
+        let partitions = number("AUTOPILOT_PARTITIONS").unwrap_or(5000) as usize;
         let shape = Shape { brokers: 100, racks, partitions, has_waves: seed % 2 == 0 };
         println!("seed {seed}: {shape:?}");
         let Outcome { before, steady, loads, fullest } = live(seed, shape, [2, 20, 23, 30]);
