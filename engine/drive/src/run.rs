@@ -110,22 +110,26 @@ pub fn run<S: Service>(
         logins: settings.logins.clone(),
         open_files: descriptors.open_files,
     };
-    let (helpers, parts) =
-        start_helpers(&settings, &context, &directories.usable, shards, listeners)?;
+    let usable = &mut directories.usable;
+    let (helpers, parts) = start_helpers(&settings, &context, usable, shards, listeners)?;
     let ready = || {
-        directories.usable[0].note_registered()?;
+        usable[0].note_registered()?;
         give_back_freed_memory();
         ready(&Ready { identity, addresses, report, took: clock.running(), io });
         Ok(())
     };
     run_shards(parts, &stop, ready, service)?;
     drop(helpers);
+    note_stop(&stop, &usable[0]);
+    Ok(())
+}
+
+fn note_stop(stop: &Stop, first: &DataDirectory) {
     if stop.urgency() == Urgency::Graceful
-        && let Err(error) = membership::note_stopped(&directories.usable[0])
+        && let Err(error) = membership::note_stopped(first)
     {
         tracing::warn!(%error, "the next start treats this stop as a crash");
     }
-    Ok(())
 }
 
 /// Binds the listeners of each shard. A cluster's broker opens them when it has registered: that

@@ -120,12 +120,8 @@ impl Cluster {
             (Fault::Pause, Some(quorum)) => quorum.on_broker_paused(&mut self.env, id, lasts),
             _ => {}
         }
-        if let Fault::Pause
-        | Fault::HungDisk
-        | Fault::SlowDisk
-        | Fault::FullDisk
-        | Fault::FailingDisk = fault
-        {
+        use Fault::{FailingDisk, FullDisk, HungDisk, Pause, SlowDisk};
+        if let Pause | HungDisk | SlowDisk | FullDisk | FailingDisk = fault {
             self.after(lasts, Action::Repair(id));
         }
         self.after_controller()

@@ -23,6 +23,7 @@ pub struct ConnectionId(pub u64);
 
 /// An input of the machine.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "most events are requests")]
 pub enum Event {
     /// Replaces the committed state: at a start, or with a snapshot from the leader. The image is
     /// that of the file. Never while this node leads.

@@ -91,7 +91,8 @@ mod tests {
         let shards =
             [(); 4].map(|()| Backpressure::new(all.clone(), Mailbox::new().unwrap().into()));
         // A shard's new pressure, the shards that then append, whether they may, and the messages.
-        let rows: [(usize, Pressure, &[usize], bool, [usize; 4]); 7] = [
+        type Row = (usize, Pressure, &'static [usize], bool, [usize; 4]);
+        let rows: [Row; 7] = [
             (0, Pressure::Open, &[1], true, [0; 4]),
             (0, Pressure::Full, &[0, 2, 2], false, [0; 4]),
             (1, Pressure::Full, &[2], false, [0; 4]),

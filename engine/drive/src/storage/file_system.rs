@@ -14,7 +14,6 @@ use rustix::fs::{Timespec, Timestamps, UTIME_NOW, fstat, fstatfs, fstatvfs, futi
 
 use crate::storage::identity::random_id;
 use crate::storage::layout::Layout;
-use crate::storage::membership::boot_id;
 
 /// Magic numbers, from Linux's `magic.h`.
 const EXT4: u32 = 0xEF53;
@@ -31,6 +30,13 @@ const SYNC_FILE: &str = ".sync";
 
 pub(super) fn device(path: &Path) -> Option<u64> {
     fs::metadata(path).ok().map(|facts| facts.dev())
+}
+
+/// A random UUID of the running kernel, which containers share with their host.
+const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
+
+pub(super) fn boot_id() -> Option<u128> {
+    u128::from_str_radix(&fs::read_to_string(BOOT_ID).ok()?.trim().replace('-', ""), 16).ok()
 }
 
 /// Equal for all processes of a host, also in containers. Without the kernel's boot id, it is this

@@ -16,12 +16,10 @@ use crate::error::{IoContext, RunError};
 use crate::settings::Settings;
 use crate::storage::directories::DataDirectories;
 use crate::storage::directory::DataDirectory;
+use crate::storage::file_system::boot_id;
 use crate::storage::layout::{Layout, temporary};
 use crate::storage::quarantine::quarantined;
 use crate::storage::replace::{publish_draft, write_draft};
-
-/// A random UUID of the running kernel, which containers share with their host.
-const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
 /// `bound` has the addresses of the listeners, in their order.
 pub(crate) fn plan(
@@ -119,10 +117,6 @@ fn host(lock: &Path) -> Option<u128> {
     let lock = fs::metadata(lock).ok()?;
     let file = u128::from(lock.dev()) << 64 | u128::from(lock.ino());
     Some(boot_id()? ^ file)
-}
-
-pub(super) fn boot_id() -> Option<u128> {
-    u128::from_str_radix(&fs::read_to_string(BOOT_ID).ok()?.trim().replace('-', ""), 16).ok()
 }
 
 #[cfg(test)]

@@ -124,6 +124,7 @@ fn about_the_broker(asker: &mut Asker) {
         for include_retention in [false, true] {
             let topics = topics.clone();
             asker.ask_all(&DescribeLogDirsRequest {
+                include_autopilot: include_retention,
                 topics,
                 include_retention,
                 include_cores: include_retention,

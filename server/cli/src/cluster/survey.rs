@@ -6,7 +6,6 @@ use std::sync::mpsc;
 use std::thread::{self, Scope, ScopedJoinHandle};
 
 use corelog_client::ClientError;
-use corelog_core::autopilot::slow::sidelined_in;
 use corelog_core::settings::controller::DRAINED_NODES;
 use corelog_wire::error_code::ErrorCode::ClusterAuthorizationFailed;
 use corelog_wire::messages::describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
@@ -229,8 +228,8 @@ impl Survey {
 
     /// The broker that is sidelined as slow, if it runs and is not fenced.
     pub(super) fn sidelined(&self) -> Option<i32> {
-        let mut findings = self.control.quorum.as_ref()?.findings.iter();
-        let id = findings.find_map(|one| sidelined_in(&one.kind, &one.problem))?.0;
+        let state = self.reports().find_map(|(.., report)| report.disks.autopilot.as_ref())?;
+        let id = state.sidelined_broker;
         self.brokers.get(&id).filter(|one| one.report.is_ok() && !one.is_fenced).map(|_| id)
     }
 
@@ -249,12 +248,6 @@ impl Survey {
         let sidelined = self.sidelined();
         let usable = usable.map(|(id, ..)| id).filter(|id| Some(*id) != sidelined);
         &usable.collect::<BTreeSet<i32>>() - &self.drained()
-    }
-
-    /// The broker that the autopilot keeps out of the ISRs, because it is slow.
-    pub(super) fn sidelined(&self) -> Option<i32> {
-        let state = self.reports().find_map(|(.., report)| report.disks.autopilot.as_ref())?;
-        Some(state.sidelined_broker).filter(|id| *id >= 0)
     }
 
     /// The brokers that have cordoned all their directories. No reassignment may name one.

@@ -24,7 +24,8 @@ pub(crate) const AUTOPILOT: &[Setting] = &[
     ),
     row(COPY_RATE, number(RATES, Unit::Bytes)).live().doc(
         "The most bytes a second that a broker copies for the autopilot's moves, beyond those \
-         that keep up with the producers. Set or not, these copies pause to leave time for clients.",
+         that keep up with the producers. Set or not, these copies pause to leave time for \
+         clients.",
     ),
 ];
 

@@ -1,3 +1,5 @@
+//! What a report lists, and its encoding.
+
 use super::*;
 use crate::id::{PartitionIndex, TopicId};
 

@@ -80,13 +80,6 @@ fn line(at: Timestamp, stance: Stance, text: String) -> Line {
     Line { at, stance, kind: "slow", text }
 }
 
-/// The sidelined broker, if this is the kind and the problem of the finding about it.
-#[must_use]
-pub fn sidelined_in(kind: &str, problem: &str) -> Option<BrokerId> {
-    let (id, _) = problem.strip_prefix("broker ")?.split_once(" is sidelined because")?;
-    id.parse().ok().filter(|_| kind == SLOW).map(BrokerId)
-}
-
 impl Judge {
     /// It names a broker that has been slow for `patience_ms`.
     #[must_use]

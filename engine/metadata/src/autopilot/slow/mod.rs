@@ -12,5 +12,5 @@ mod stored;
 mod tests;
 mod timings;
 
-pub use judge::{Judge, Ruling, sidelined_in};
+pub use judge::{Judge, Ruling};
 pub use timings::{Effort, Recent, Timings, WATCHED};

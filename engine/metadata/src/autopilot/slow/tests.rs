@@ -5,7 +5,7 @@ use std::ops::Range;
 use bytes::BufMut;
 use proptest::prelude::*;
 
-use super::{Effort, Judge, Recent, Timings, WATCHED, sidelined_in};
+use super::{Effort, Judge, Recent, Timings, WATCHED};
 use crate::autopilot::history::Stance;
 use crate::autopilot::settings::MODE;
 use crate::id::{Instant, Now, Timestamp};
@@ -148,8 +148,9 @@ impl Model {
 
     fn stances(&self) -> Vec<Stance> {
         let findings = self.judge.findings(&self.image);
-        let named = findings.iter().find_map(|one| sidelined_in(one.kind, &one.problem));
-        assert_eq!(named, self.image.sidelined());
+        let named = findings.iter().find_map(|one| one.problem.split_once(" is sidelined because"));
+        let sidelined = self.image.sidelined().map(|id| format!("broker {}", id.0));
+        assert_eq!(named.map(|(broker, _)| broker), sidelined.as_deref());
         assert_eq!(findings.len(), self.judge.lines(&self.image).len());
         self.judge.lines(&self.image).iter().map(|line| line.stance).collect()
     }
@@ -205,7 +206,7 @@ proptest! {
                 let percent = model.draw(80..120);
                 let one = &mut model.machines[at];
                 (one.delay, one.write) = (delay * percent / 100, write * percent / 100);
-                one.is_silent = percent % 8 == 0;
+                one.is_silent = percent.is_multiple_of(8);
             }
         }
         prop_assert!(model.log.is_empty(), "{:?}", model.log);

@@ -525,7 +525,7 @@ mod tests {
             (vec![1, 2, 4], vec![1, 2, 3], vec![3], Some(vec![1, 2, 4]), false),
             (vec![1, 2, 4], vec![1, 2, 3], vec![], None, false),
             // It stays on that broker, and may be waiting for it.
-            (vec![1, 2, 3], vec![1, 3, 4], vec![1, 4], Some(vec![1, 2, 4]), true),
+            (vec![1, 2, 3], vec![1, 3, 4], vec![1, 4], Some(vec![1, 4, 2]), true),
         ] {
             let (mut survey, goal) = (with_fourth_broker(), Goal::Evacuate(3));
             survey.topics[0].partitions.truncate(1);

@@ -34,7 +34,9 @@ fn logged(rig: &mut Rig) -> Vec<String> {
 
 fn cluster(mode: &str) -> Rig {
     let mut rig = Rig::cluster(settings());
-    rig.configure("autopilot", mode);
+    if mode != "on" {
+        rig.configure("autopilot", mode);
+    }
     report(&mut rig, 1_000, false);
     report(&mut rig, 8_000, true);
     rig

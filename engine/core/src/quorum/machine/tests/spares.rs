@@ -39,7 +39,8 @@ const EVER: Option<u64> = Some(u64::MAX);
 
 #[test]
 fn only_a_voter_that_this_leader_has_missed_for_long_gets_a_spare() {
-    let rows: [(&str, Action, u64, &[i32], Option<i32>, &str); 7] = [
+    type Row = (&'static str, Action, u64, &'static [i32], Option<i32>, &'static str);
+    let rows: [Row; 7] = [
         ("it is due", |_| {}, 60_000, &[5, 4], Some(4), ""),
         ("it is not", |_| {}, 59_999, &[4], None, ""),
         ("a new leader", Rig::fail_over, u64::MAX, &[4], None, ""),
