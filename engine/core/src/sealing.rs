@@ -10,8 +10,9 @@ use crate::io::context::Context;
 use crate::io::message::{Answer, Call, Message};
 use crate::io::request::Append;
 use crate::io::role::Role;
+use crate::log::Log;
 use crate::partition::Partitions;
-use crate::producer::Producers;
+use crate::tiering::seal_awaits_store;
 
 /// Markers that one step makes.
 const MARKERS: usize = if cfg!(test) { 2 } else { 500 };
@@ -42,12 +43,17 @@ impl Sealer {
         let mut left = MARKERS;
         while left > 0 && self.next_deadline().is_some_and(|due| due <= cx.now.instant) {
             let (_, partition) = self.timers.pop_first().expect("a timer is due");
-            let Some(producers) = to_abort(partition, all) else {
+            let Some(log) = to_abort(partition, all) else {
                 self.partitions.remove(&partition);
                 left -= 1;
                 continue;
             };
-            let markers = producers.mirrored_aborts(cx.now.wall).take(left);
+            if seal_awaits_store(log) {
+                self.timers.insert((cx.now.instant.plus_ms(RETRY_MS), partition));
+                left -= 1;
+                continue;
+            }
+            let markers = log.producers().mirrored_aborts(cx.now.wall).take(left);
             let appends = markers.map(|(header, batch)| Append::new(partition, header, batch));
             let (call, appends) = (cx.next_call(), Vec::from_iter(appends));
             left -= appends.len();
@@ -78,9 +84,9 @@ impl Sealer {
     }
 }
 
-/// The producers of a log that this shard leads, if some of their transactions must be aborted.
-fn to_abort(partition: TopicPartition, all: &Partitions) -> Option<&Producers> {
+/// A log that this shard leads, if some of their transactions must be aborted.
+fn to_abort(partition: TopicPartition, all: &Partitions) -> Option<&Log> {
     let log = all.storage().log(all.slot(partition)?).ok()?;
     let is_due = log.producers().has_mirrored_open() && !log.config().is_mirrored;
-    (is_due && matches!(all.role(partition), Role::Leader { .. })).then(|| log.producers())
+    (is_due && matches!(all.role(partition), Role::Leader { .. })).then_some(log)
 }

@@ -5,9 +5,9 @@ use crate::io::effect::Notice;
 use crate::io::message::{Call, Message};
 use crate::io::notice::remote::{RemoteNotice, Stall};
 use crate::io::request::Append;
-use crate::log::RestartState;
+use crate::log::{Log, RestartState};
 use crate::partition::recovery;
-use crate::record::Marker;
+use crate::record::{Marker, TransactionEnd};
 use crate::remote::keys;
 use crate::remote::manifest::RemoteLog;
 use crate::remote::object::EndState;
@@ -53,7 +53,7 @@ impl HeldLeader {
         }
         let has_open = log.producers().oldest_open().is_some_and(|(first, _)| first < remote.end);
         // A mirror's source ends its transactions.
-        if is_same && (!has_open || log.config().is_mirrored) {
+        if is_same && (!has_open || log.config().is_mirrored) && !seal_awaits_store(log) {
             return Ok(());
         }
         if self.state.is_none() {
@@ -80,6 +80,14 @@ impl HeldLeader {
         Err(Halt::Wait)
     }
 
+    /// For a leader that serves, and whose topic was still mirrored when its log restarted.
+    pub(super) fn end_copied(&mut self, remote: &RemoteLog, v: &mut Visit<'_, '_>) -> Step<()> {
+        match self.call.is_idle() && !seal_awaits_store(v.log()) {
+            true => Ok(()),
+            false => self.catch_up(remote, Verdict::Same(None), v),
+        }
+    }
+
     /// Asks the controller for a new epoch without the hold.
     pub(super) fn release(&mut self, v: &mut Visit<'_, '_>) {
         if self.next_release <= v.now() {
@@ -88,6 +96,16 @@ impl HeldLeader {
         }
         v.wake_at(self.next_release);
     }
+}
+
+/// Whether a sealed log has a copied transaction open that begins in the store. The log has then
+/// lost its marker, and the store's readers already go by the outcome that the last object states.
+pub(crate) fn seal_awaits_store(log: &Log) -> bool {
+    let local_start = log.watermarks().log_start();
+    let oldest = log.producers().oldest_open();
+    !log.config().is_mirrored
+        && log.tiered_start().is_some_and(|start| start < local_start)
+        && oldest.is_some_and(|(first, open)| first < local_start && open.producer.is_mirrored())
 }
 
 /// Whether the local records of a log that restarts may be the only copy.
@@ -122,13 +140,18 @@ fn restart_state(
     Ok(RestartState { start, end, epochs, producers, keeps_records })
 }
 
-/// For the transactions that are open in the log, and whose outcome the last object has.
+/// For the transactions that are open in the log, and whose outcome the last object has. A copied
+/// one that begins below the local start is aborted if it has none.
 fn markers(state: &EndState, remote: &RemoteLog, v: &Visit<'_, '_>) -> Vec<Append> {
     let markers = v.log().producers().iter().filter_map(|producer| {
-        producer.open.filter(|first| *first < remote.end)?;
-        let outcome = state.open.iter().find(|outcome| outcome.producer == producer.id)?;
-        let coordinator_epoch = producer.coordinator_epoch.max(0);
-        let marker = Marker { coordinator_epoch, ..outcome.marker };
+        let first = producer.open?;
+        let mut outcomes = state.open.iter().filter(|_| first < remote.end);
+        let end = match outcomes.find(|outcome| outcome.producer == producer.id) {
+            Some(outcome) => outcome.marker.end,
+            None if producer.id.is_mirrored() && first < v.local_start() => TransactionEnd::Aborted,
+            None => return None,
+        };
+        let marker = Marker { end, coordinator_epoch: producer.coordinator_epoch.max(0) };
         let (header, batch) = marker.batch(producer.id, producer.epoch, v.time.wall);
         Some(recovery::marker(Append::new(v.partition, header, batch)))
     });

@@ -93,7 +93,7 @@ impl Leader {
         if tiered::owner(v.cx.placement.image()).is_some() {
             troubles.attempt(Duty::Upload, v, |v| self.upload(v));
             troubles.attempt(Duty::Manifest, v, |v| {
-                let step = self.maintain(v);
+                let step = self.maintain(v).and_then(|()| self.end_copied(v));
                 if let Err(Halt::Stall(Stall::Foreign | Stall::Fenced(_) | Stall::Diverged(_))) =
                     step
                 {
@@ -152,6 +152,10 @@ impl Leader {
             None => self.agrees() && self.manifest().is_some_and(|one| one.log.end >= due),
         };
         !is_stored || log.is_behind_epoch_start()
+    }
+
+    fn end_copied(&mut self, v: &mut Visit<'_, '_>) -> Step<()> {
+        self.writer.manifest().map_or(Ok(()), |one| self.hold.end_copied(&one.log, v))
     }
 
     fn agrees(&self) -> bool {

@@ -46,6 +46,8 @@ use pool::{Awaited, Pool};
 use replica::{Replica, Tenure};
 use visit::{POLL_MS, Visit};
 
+pub(crate) use hold::seal_awaits_store;
+
 /// Partitions that one tick visits.
 const VISITS: usize = 64;
 
