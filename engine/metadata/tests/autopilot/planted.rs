@@ -128,7 +128,7 @@ fn try_plants(seed: u64, unfound: &mut Vec<(Rule, Plant)>) {
     let shape = Shape { brokers: 12, racks: 4, partitions: 300, has_waves: true };
     let (mut run, mut script) = prepare(seed, shape, [0, 3, 3, 3]);
     let topic = Topic::plain(2, 1e9, 0.0);
-    run.world.add_topic(Topic { opts_out: true, ..topic.clone() });
+    run.world.add_topic(Topic { opts_out: true, ..topic });
     run.world.add_topic(Topic { min_isr: Some(4), ..topic });
     run.world.add_placed(Topic::plain(1, 2e10, 0.0), vec![vec![0, 1, 2]]);
     run.world.reassign(run.world.parts.len() - 1, Some(&[0, 1, 3]), Reason::Operator);
