@@ -124,6 +124,9 @@ mod tests {
             pass(cluster, 8_000);
             let later = &ledger(cluster).state;
             assert!(later.isr.contains(&slow) && later.leader != slow, "{kind:?}: {later:?}");
+            // Its quiet time and the preferred election take longer than `finish` waits.
+            cluster.heal();
+            pass(cluster, 15_000);
             finish(cluster);
             assert_eq!(cluster.counters.get(Path::SidelinedReturn), 1, "{kind:?}");
         }
