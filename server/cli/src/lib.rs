@@ -25,6 +25,7 @@ mod format;
 mod host_names;
 mod http_client;
 mod names;
+mod orders;
 mod output;
 mod place;
 mod progress;

@@ -42,6 +42,15 @@ impl FromStr for Place {
     }
 }
 
+/// The value of `--as-of`, in milliseconds since 1970.
+pub(super) fn as_of(text: &str) -> Result<i64, &'static str> {
+    match text.parse() {
+        Ok(Place::Time(time)) if time <= now().0 => Ok(time),
+        Ok(Place::Time(_)) => Err("that time is in the future"),
+        _ => Err("not one of @MILLISECONDS, @-1h, 2026-01-31, 2026-01-31T12:00:00Z"),
+    }
+}
+
 /// Since 1970, of `-15m`. It needs its unit: other tools mean the end by `-1`.
 fn ago(text: &str, now: i64) -> Option<i64> {
     let span = text.strip_prefix('-').filter(|span| span.ends_with(char::is_alphabetic))?;
@@ -96,6 +105,16 @@ mod tests {
             ("begin", None),
         ] {
             assert_eq!(text.parse().ok(), place, "{text}");
+        }
+    }
+
+    #[test]
+    fn a_restore_goes_back_only_to_a_past_time() {
+        for (text, time) in [("@12", Some(12)), ("1970-01-02", Some(86_400_000))] {
+            assert_eq!(as_of(text).ok(), time, "{text}");
+        }
+        for text in ["12", "start", "-1h", "9999-01-01", ""] {
+            assert!(as_of(text).is_err(), "{text}");
         }
     }
 

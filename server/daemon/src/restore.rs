@@ -14,11 +14,10 @@ use corelog_core::metadata::{Command, Image, Outcome};
 use corelog_core::mirror::CLIENT_ID;
 use corelog_core::remote::store::{Operation, StoreResult};
 use corelog_kafka::{Actor, LocalListener};
-use corelog_metrics::monitor::Monitor;
+use corelog_metrics::monitor::{Monitor, RestoreOrders};
 use corelog_metrics::version::VERSION;
 use corelog_restore::Jobs;
 use corelog_restore::host::{Host, Node, Operator};
-use corelog_restore::report::Order;
 use corelog_security::clock::now_ms;
 use corelog_security::endpoint::NodeSecurity;
 use corelog_store::Store;
@@ -47,15 +46,10 @@ pub(crate) fn enable(
     let (config, security) = (config.clone(), security.clone());
     let host = BrokerHost { config, monitor: Arc::downgrade(monitor), security, store, local };
     let jobs = Jobs::new(Arc::new(host));
-    let answer = move |order: &[u8], principal: &str, host: String| {
-        let (answer, started) = jobs.answer(order, Operator { principal: principal.into(), host });
-        (answer, started.filter(|order| !order.dry_run).map(audit_line))
-    };
-    assert!(monitor.restore.set(Box::new(answer)).is_ok(), "a process has one broker");
-}
-
-fn audit_line(Order { take_over, skip_damaged, .. }: Order) -> String {
-    format!("ordered a restore of the cluster, take-over={take_over}, skip-damaged={skip_damaged}")
+    let answer: RestoreOrders = Box::new(move |order, principal, host, allows| {
+        jobs.answer(order, Operator { principal: principal.into(), host }, allows)
+    });
+    assert!(monitor.restore.set(answer).is_ok(), "a process has one broker");
 }
 
 impl Host for BrokerHost {

@@ -1,4 +1,4 @@
-//! The orders of `corelog cluster restore`, which come in DescribeLogDirs, and its finding.
+//! The orders of restores, which come in DescribeLogDirs, and their findings.
 
 use bytes::Bytes;
 use corelog_core::acl::{Operation, host_text};
@@ -12,15 +12,19 @@ use crate::call::Call;
 
 /// The client may describe the cluster. A broker without a store responds without an answer.
 pub(crate) async fn answer(mut call: Call, order: Bytes) -> Result<Answer, Close> {
-    let (access, rights) = (call.access(), [Operation::Alter, Operation::AlterConfigs]);
-    let mut response = DescribeLogDirsResponse::default();
-    if !rights.into_iter().all(|right| access.allows_cluster(right)) {
-        response.error_code = ErrorCode::ClusterAuthorizationFailed;
-    } else if let Some(restore) = call.broker.monitor.restore.get() {
+    let (access, mut response) = (call.access(), DescribeLogDirsResponse::default());
+    let allows = |right: Operation| access.allows_cluster(right);
+    if let Some(restore) = call.broker.monitor.restore.get() {
         let host = host_text(call.client.peer.ip().to_canonical());
-        let (answer, audited) = restore(&order, access.principal().as_str(), host);
-        audited.into_iter().for_each(|line| access.audit_change(line));
-        response.restore = Some(answer);
+        match restore(&order, access.principal().as_str(), host, &allows) {
+            Some((answer, audited)) => {
+                audited.into_iter().for_each(|line| access.audit_change(line));
+                response.restore = Some(answer);
+            }
+            None => response.error_code = ErrorCode::ClusterAuthorizationFailed,
+        }
+    } else if ![Operation::Alter, Operation::AlterConfigs].into_iter().all(allows) {
+        response.error_code = ErrorCode::ClusterAuthorizationFailed;
     }
     call.grow(response.restore.as_ref().map_or(0, |answer| answer.len() as u64)).await;
     call.respond(response).await

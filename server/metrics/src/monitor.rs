@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use corelog_core::acl::Operation;
 use corelog_core::group::name::GroupId;
 use corelog_core::group::request::TopicOffsets;
 use corelog_core::id::{Instant, Now, ShardId, TopicId};
@@ -134,9 +135,13 @@ pub struct Snapshot {
 pub type ControllerSource =
     Arc<dyn Fn() -> Pin<Box<dyn Future<Output = Option<ControllerStatus>> + Send>> + Send + Sync>;
 
-/// Answers an order of `corelog cluster restore` from a principal at a host, and never blocks. Also
-/// returns a line for the audit log.
-pub type RestoreOrders = Box<dyn Fn(&[u8], &str, String) -> (Bytes, Option<String>) + Send + Sync>;
+/// Answers the order of a restore from a principal at a host, and never blocks. Also returns a line
+/// for the audit log. The last argument decides rights on the cluster; `None` is a denial.
+pub type RestoreOrders = Box<
+    dyn Fn(&[u8], &str, String, &dyn Fn(Operation) -> bool) -> Option<(Bytes, Option<String>)>
+        + Send
+        + Sync,
+>;
 
 /// Where the shards of a run and the control thread meet.
 pub struct Monitor {

@@ -1,29 +1,12 @@
-//! What the command and a broker exchange, as JSON.
+//! What a broker answers to an order, as JSON.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-/// A command's request, which it repeats until the answer is final.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Order {
-    /// Random for each command.
-    pub id: u64,
-    /// Nothing is written.
-    pub dry_run: bool,
-    /// The store is taken even from an owner that may still run.
-    pub take_over: bool,
-    /// The contents of damaged and missing objects are given up.
-    pub skip_damaged: bool,
-    /// Only the objects `cluster` and `topic` and the snapshots are read.
-    #[serde(default)]
-    pub verify: bool,
-}
-
-/// A broker's answer.
+/// A broker's answer. `R` is the report of the order's task.
 #[derive(Debug, Serialize, Deserialize)]
-pub enum Answer {
+pub enum Answer<R = Report> {
     /// Only this other broker runs a restore.
     Elsewhere(i32),
     /// The restore runs.
@@ -31,7 +14,7 @@ pub enum Answer {
     /// The restore has stopped, for this reason.
     Failed(String),
     /// The restore, or its dry run, is complete.
-    Done(Report),
+    Done(R),
 }
 
 /// How far a restore is.
@@ -136,4 +119,33 @@ pub struct PartitionReport {
     pub bytes: u64,
     /// The time up to which its last upload has saved it.
     pub saved_ms: Option<i64>,
+}
+
+/// What the restore of one topic has brought back, or would.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct TopicRestored {
+    /// Nothing was written.
+    pub dry_run: bool,
+    /// The new topic's name.
+    pub name: String,
+    /// Its id, which a dry run lacks.
+    pub id: Option<String>,
+    /// The name of the topic whose records it has.
+    pub source: String,
+    /// That topic's id.
+    pub source_id: String,
+    /// The time that was asked for.
+    pub as_of_ms: Option<i64>,
+    /// Of the new topic.
+    pub replication_factor: u16,
+    /// Of the new topic.
+    pub configs: BTreeMap<String, String>,
+    /// In order.
+    pub partitions: Vec<PartitionReport>,
+    /// The groups that have their offsets in the new topic.
+    pub groups: Vec<String>,
+    /// How the new topic differs from its source.
+    pub changed: BTreeSet<String>,
+    /// What is missing.
+    pub lost: BTreeSet<String>,
 }

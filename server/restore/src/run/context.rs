@@ -13,7 +13,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::error::{Error, Result};
 use crate::host::{Host, Node};
-use crate::report::{Order, Progress, Report};
+use crate::order::{Lane, Order};
+use crate::report::{Progress, Report};
 
 /// How long one request is retried.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -25,14 +26,15 @@ pub(super) const TIMEOUT_MS: i32 = 10_000;
 /// Topics, partitions or groups that are worked on at once.
 const CONCURRENCY: usize = 16;
 /// The limit of all downloaded objects in memory.
-pub(super) const MEMORY_BYTES: u32 = 64 << 20;
+pub(crate) const MEMORY_BYTES: u32 = 64 << 20;
 
 pub(super) struct Context {
     pub(super) host: Arc<dyn Host>,
     pub(super) node: Node,
     pub(super) order: Order,
     pub(super) client: Client,
-    pub(super) memory: Semaphore,
+    /// Shared by all jobs.
+    pub(super) memory: Arc<Semaphore>,
     pub(super) report: RefCell<Report>,
     /// Held while the journal is written.
     pub(super) journal: Mutex<()>,
@@ -40,11 +42,16 @@ pub(super) struct Context {
 }
 
 impl Context {
-    pub(super) fn new(host: Arc<dyn Host>, order: Order, to: watch::Sender<Progress>) -> Context {
+    pub(super) fn new(
+        host: Arc<dyn Host>,
+        memory: Arc<Semaphore>,
+        order: Order,
+        to: watch::Sender<Progress>,
+    ) -> Context {
         Context {
             node: host.node(),
             client: Pool::new(host.clone()).client(Identity::Node).with_timeout(REQUEST_TIME),
-            memory: Semaphore::new(MEMORY_BYTES as usize),
+            memory,
             report: RefCell::default(),
             journal: Mutex::default(),
             progress: to,
@@ -55,7 +62,7 @@ impl Context {
 
     /// Begins a step with so much work.
     pub(super) fn step(&self, step: &str, total: u64) {
-        if !self.order.dry_run {
+        if self.order.lane() != Lane::Read {
             tracing::info!("restore: {step}");
         }
         self.progress.send_replace(Progress { step: step.to_owned(), total, ..Default::default() });

@@ -14,20 +14,24 @@ mod survey;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use corelog_metadata::metadata::Record;
 use corelog_metadata::tiered;
 use corelog_remote::cluster::ClusterObject;
-use tokio::sync::watch;
+use serde::Serialize;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::sleep;
 
+pub(crate) use self::context::MEMORY_BYTES;
 use self::context::{Context, all, random};
 use crate::error::{Error, Result};
 use crate::host::{Host, Operator};
+use crate::order::{Order, Task};
 use crate::plan::ownership::{self, Stage};
 use crate::plan::retention::{Defaults, missing};
 use crate::plan::settings::Settings;
 use crate::plan::topics::{self, Destination, Planned};
-use crate::report::{Answer, Order, Progress, Report};
+use crate::report::{Answer, Progress, Report};
 
 /// How often a broker checks that it is still the one to run the restore.
 const WATCH_INTERVAL: Duration = Duration::from_millis(100);
@@ -41,13 +45,15 @@ struct Plan {
     mirrors: Vec<Record>,
 }
 
+/// Returns the final answer, and whether that is the command's result.
 pub(crate) async fn run(
     host: Arc<dyn Host>,
+    memory: Arc<Semaphore>,
     order: Order,
     operator: Operator,
     progress: watch::Sender<Progress>,
-) -> Answer {
-    let cx = &Context::new(host, order, progress);
+) -> (Bytes, bool) {
+    let cx = &Context::new(host, memory, order, progress);
     let other = async || ownership::runner(&*cx.host.image().await?).filter(|id| *id != cx.node.id);
     let replaced = async {
         loop {
@@ -57,21 +63,42 @@ pub(crate) async fn run(
             }
         }
     };
+    let elsewhere = |broker: i32| (encode::<()>(&Answer::Elsewhere(broker)), false);
     if let Some(broker) = other().await {
-        return Answer::Elsewhere(broker);
+        return elsewhere(broker);
     }
     let result = tokio::select! {
-        broker = replaced => return Answer::Elsewhere(broker),
-        result = Box::pin(restore(cx, &operator)) => result,
+        broker = replaced => return elsewhere(broker),
+        result = Box::pin(perform(cx, &operator)) => result,
     };
-    let Err(Error::Final(mut why) | Error::Transient(mut why)) = result else {
-        return Answer::Done(Report { dry_run: order.dry_run, ..cx.report.take() });
+    let mut why = match result {
+        Ok(answer) => return (answer, true),
+        Err(Error::Final(why) | Error::Transient(why)) => why,
     };
     if cx.host.image().await.is_some_and(|image| tiered::is_restoring(&image)) {
         tracing::error!(why, "the restore has stopped");
         why.push_str(". The cluster stays closed until `corelog cluster restore` completes");
     }
-    Answer::Failed(why)
+    (encode::<()>(&Answer::Failed(why)), true)
+}
+
+/// Does what the order says, and returns the answer with its report.
+async fn perform(cx: &Context, operator: &Operator) -> Result<Bytes> {
+    Ok(match &cx.order.task {
+        Task::Cluster => {
+            Box::pin(restore(cx, operator)).await?;
+            done(&Report { dry_run: cx.order.dry_run, ..cx.report.take() })
+        }
+        Task::Topic(_) => return Err(Error::Final("this broker restores no topic".to_owned())),
+    })
+}
+
+fn done(report: &impl Serialize) -> Bytes {
+    encode(&Answer::Done(report))
+}
+
+pub(crate) fn encode<R: Serialize>(answer: &Answer<R>) -> Bytes {
+    serde_json::to_vec(answer).expect("an answer is plain data").into()
 }
 
 async fn restore(cx: &Context, operator: &Operator) -> Result<()> {

@@ -3,7 +3,8 @@
 use std::fmt;
 use std::process::ExitCode;
 
-use corelog_restore::report::Order;
+use corelog_restore::order::Order;
+use corelog_restore::report::Report;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::error_code::ErrorCode::{ClusterAuthorizationFailed, TopicAuthorizationFailed};
 use corelog_wire::messages::describe_log_dirs::{
@@ -14,10 +15,10 @@ use serde::Serialize;
 use super::{Finding, Target, VerifyArguments, scan};
 use crate::client::{Cluster, Topic};
 use crate::cluster::nodes::symptom;
-use crate::cluster::{print_verdict, restore, size};
+use crate::cluster::{print_verdict, size};
 use crate::failure::{Failure, check};
 use crate::output::counted;
-use crate::progress;
+use crate::{orders, progress};
 
 #[derive(Debug, Default, Serialize)]
 struct Verdict {
@@ -66,7 +67,7 @@ impl Verdict {
             self.findings.push(Finding { kind, topic, partition: -1, broker: -1, problem, remedy });
         };
         let order = Order { dry_run: true, skip_damaged: true, verify: true, ..Order::default() };
-        match restore::follow(cluster, order) {
+        match orders::follow::<Report>(cluster, order) {
             Ok(report) => {
                 for loss in report.lost {
                     add("damaged", loss, "put back a sound version of the object");

@@ -1,0 +1,119 @@
+//! What a command asks of a broker, as JSON.
+
+use corelog_metadata::acl::Operation;
+use serde::{Deserialize, Serialize};
+
+/// A command's request, which it repeats until the answer is final.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Order {
+    /// Random for each command.
+    pub id: u64,
+    /// Nothing is written.
+    pub dry_run: bool,
+    /// The store is taken even from an owner that may still run.
+    pub take_over: bool,
+    /// The contents of damaged and missing objects are given up.
+    pub skip_damaged: bool,
+    /// Only the objects `cluster` and `topic` and the snapshots are read.
+    #[serde(default)]
+    pub verify: bool,
+    /// The time to go back to, instead of the last saved state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub as_of_ms: Option<i64>,
+    /// What is to be done.
+    #[serde(default, skip_serializing_if = "Task::is_cluster")]
+    pub task: Task,
+}
+
+/// What an order is about. Each task has a report of its own.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Task {
+    /// Restores a lost cluster into this empty one.
+    #[default]
+    Cluster,
+    /// Restores one topic of this cluster.
+    Topic(TopicOrder),
+}
+
+/// Which topic comes back, and how.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct TopicOrder {
+    /// The name that it had.
+    pub source: String,
+    /// Its id, which chooses among the topics that had this name.
+    pub source_id: Option<String>,
+    /// The name of the new topic.
+    pub name: String,
+    /// Its groups get their offsets in the new topic.
+    pub groups: bool,
+}
+
+/// What a job writes. The jobs of one lane run in turn.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Lane {
+    /// The whole cluster, so no other job writes meanwhile.
+    Cluster,
+    /// One thing, such as `topic orders`.
+    Named(String),
+    /// Nothing. Such a job waits for no writer.
+    Read,
+}
+
+impl Task {
+    fn is_cluster(&self) -> bool {
+        *self == Task::Cluster
+    }
+}
+
+impl Order {
+    /// The rights on the cluster that its sender needs, besides Describe.
+    pub(crate) fn rights(&self) -> &'static [Operation] {
+        match &self.task {
+            // A restore reveals deleted records.
+            Task::Cluster | Task::Topic(_) => &[Operation::Alter, Operation::AlterConfigs],
+        }
+    }
+
+    pub(crate) fn lane(&self) -> Lane {
+        match &self.task {
+            _ if self.dry_run => Lane::Read,
+            Task::Cluster => Lane::Cluster,
+            Task::Topic(topic) => Lane::Named(format!("topic {}", topic.name)),
+        }
+    }
+
+    /// What the audit log says of it; `None` if it changes nothing.
+    pub(crate) fn audit_line(&self) -> Option<String> {
+        let Order { take_over, skip_damaged, .. } = self;
+        let as_of = self.as_of_ms.map(|ms| format!(", as-of=@{ms}")).unwrap_or_default();
+        Some(match &self.task {
+            _ if self.dry_run => return None,
+            Task::Cluster => format!(
+                "ordered a restore of the cluster, take-over={take_over}, \
+                 skip-damaged={skip_damaged}{as_of}"
+            ),
+            Task::Topic(TopicOrder { source, source_id, name, groups }) => {
+                let id = source_id.as_ref().map(|id| format!(", id={id:?}")).unwrap_or_default();
+                format!(
+                    "ordered a restore of the topic {source:?} as {name:?}, groups={groups}, \
+                     skip-damaged={skip_damaged}{id}{as_of}"
+                )
+            }
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_order_for_the_cluster_is_that_of_the_last_release() {
+        let json =
+            r#"{"id":0,"dry_run":false,"take_over":false,"skip_damaged":false,"verify":false}"#;
+        assert_eq!(serde_json::to_string(&Order::default()).unwrap(), json);
+        assert_eq!(serde_json::from_str::<Order>(json).unwrap(), Order::default());
+    }
+}
