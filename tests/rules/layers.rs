@@ -8,6 +8,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "engine/base/src/",
         &[
+            "steady_time",
             "finding",
             "sorted",
             "producer",
@@ -70,6 +71,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "queue",
             "answers",
             "big_endian",
+            "steady_time",
             "finding",
             "position",
             "file",

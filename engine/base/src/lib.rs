@@ -14,3 +14,4 @@ pub mod producer;
 pub mod record;
 #[doc(hidden)]
 pub mod sorted;
+pub mod steady_time;

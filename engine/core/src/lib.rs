@@ -32,7 +32,7 @@ mod storage;
 mod tiering;
 
 use corelog_base::{big_endian, invariant, little_endian};
-pub use corelog_base::{file, finding, id, limits, position, producer, record};
+pub use corelog_base::{file, finding, id, limits, position, producer, record, steady_time};
 pub use corelog_coordinator::{group, share, transaction};
 pub use corelog_metadata::{
     acl, autopilot, balance, metadata, mirror, placement, settings, tiered,

@@ -21,7 +21,7 @@ use corelog_metadata::metadata::Image;
 use corelog_metadata::tiered;
 
 use self::context::Context;
-pub use self::context::{CLAIMED, Input, Output, Settings};
+pub use self::context::{CLAIMED, DEFAULT_KEEP_MS, Input, Output, Settings};
 use self::order::OrderProbe;
 use self::ownership::{Ownership, Progress};
 use self::probe::Probe;

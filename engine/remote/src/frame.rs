@@ -65,8 +65,17 @@ pub(crate) struct Format(pub(crate) &'static [u8; 4], pub(crate) &'static str);
 
 impl Format {
     pub(crate) fn encode(&self, binding: &[u8], put: impl FnOnce(&mut BytesMut)) -> Bytes {
+        self.encode_version(VERSION, binding, put)
+    }
+
+    pub(crate) fn encode_version(
+        &self,
+        version: u8,
+        binding: &[u8],
+        put: impl FnOnce(&mut BytesMut),
+    ) -> Bytes {
         let mut out = BytesMut::from(&self.0[..]);
-        out.put_u8(VERSION);
+        out.put_u8(version);
         put(&mut out);
         let crc = checksum(binding, &out);
         out.put_u32_le(crc);
@@ -79,16 +88,28 @@ impl Format {
         bytes: &[u8],
         get: impl FnOnce(&mut Fields<'_>) -> Option<T>,
     ) -> Result<T, Malformed> {
+        self.decode_versions(VERSION, binding, bytes, |_, fields| get(fields))
+    }
+
+    /// Reads the versions from 1 to `newest`.
+    pub(crate) fn decode_versions<T>(
+        &self,
+        newest: u8,
+        binding: &[u8],
+        bytes: &[u8],
+        get: impl FnOnce(u8, &mut Fields<'_>) -> Option<T>,
+    ) -> Result<T, Malformed> {
         let (body, crc) = bytes.split_last_chunk::<4>().ok_or(Malformed::Checksum)?;
         if checksum(binding, body) != u32::from_le_bytes(*crc) {
             return Err(Malformed::Checksum);
         }
         let mut fields = Fields::new(body.strip_prefix(&self.0[..]).ok_or(Malformed::Invalid)?);
         match fields.u8() {
-            Some(VERSION) => {
-                get(&mut fields).filter(|_| fields.rest().is_empty()).ok_or(Malformed::Invalid)
-            }
             None | Some(0) => Err(Malformed::Invalid),
+            Some(version) if version <= newest => {
+                let decoded = get(version, &mut fields);
+                decoded.filter(|_| fields.rest().is_empty()).ok_or(Malformed::Invalid)
+            }
             Some(version) => Err(Malformed::Newer(Newer { what: self.1, version: version.into() })),
         }
     }

@@ -25,6 +25,8 @@ pub struct Remote {
     pub store: Option<StoreConfig>,
     /// Set only with a store.
     pub backup_interval_ms: Option<u64>,
+    /// Also without backups, for which it is the time that ended backups stay.
+    pub backup_keep_ms: u64,
     pub object_bytes: u32,
     pub task_interval_ms: u64,
     pub copy_bytes_per_second: Option<u64>,
@@ -110,6 +112,7 @@ impl Remote {
         Remote {
             store: store(s),
             backup_interval_ms: u64::try_from(s.number(BACKUP)).ok(),
+            backup_keep_ms: s.count("remote.log.backup.keep.ms"),
             object_bytes: s.count32("remote.log.storage.object.bytes"),
             task_interval_ms: s.count32("remote.log.manager.task.interval.ms").into(),
             copy_bytes_per_second: rate("remote.log.manager.copy.max.bytes.per.second"),

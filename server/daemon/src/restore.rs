@@ -61,6 +61,7 @@ impl Host for BrokerHost {
             cluster_id: identity.map(|own| own.cluster_id.clone()).unwrap_or_default(),
             url: self.store.url().to_owned(),
             has_backups: config.remote.backup_interval_ms.is_some(),
+            keep_ms: config.remote.backup_keep_ms,
             internal_replicas: config.groups.topic.replication_factor.unsigned_abs(),
             policy: config.security.authorizer.clone(),
         }

@@ -37,6 +37,7 @@ pub(crate) fn limits(config: &Config) -> Option<RemoteLimits> {
         object_bytes: remote.object_bytes,
         task_interval_ms: remote.task_interval_ms,
         backup_interval_ms: remote.backup_interval_ms,
+        backup_keep_ms: remote.backup_keep_ms,
         copy_bytes_per_second: rate_limit(remote.copy_bytes_per_second),
         fetch_bytes_per_second: rate_limit(remote.fetch_bytes_per_second),
         fetch_wait_ms: remote.fetch_wait_ms,

@@ -41,6 +41,8 @@ pub struct Node {
     pub url: String,
     /// Whether it has `remote.log.backup.interval.ms`.
     pub has_backups: bool,
+    /// Its `remote.log.backup.keep.ms`.
+    pub keep_ms: u64,
     /// Its `offsets.topic.replication.factor`.
     pub internal_replicas: u16,
     /// Its authorizer's settings.

@@ -53,7 +53,7 @@ pub fn host_catalog(
         started: time::Instant::now(),
         answers: JoinSet::new(),
     };
-    store.runtime().spawn(host.run(config.backup_interval_ms, deleting_configs(defaults)));
+    store.runtime().spawn(host.run(config.clone(), deleting_configs(defaults)));
     Arc::new(GatedStore { store: store.clone(), gate: verdict })
 }
 
@@ -79,7 +79,7 @@ struct Host {
 }
 
 impl Host {
-    async fn run(mut self, backup_interval_ms: Option<u64>, defaults: BTreeMap<String, String>) {
+    async fn run(mut self, config: Remote, defaults: BTreeMap<String, String>) {
         let settings = loop {
             match self.monitor.identity() {
                 Some(own) => break Settings::new(BrokerId(own.node_id), own.cluster_id.clone()),
@@ -87,7 +87,8 @@ impl Host {
             }
         };
         self.store.create_own_directory();
-        let settings = Settings { backup_interval_ms, defaults, ..settings };
+        let (backup_interval_ms, keep_ms) = (config.backup_interval_ms, config.backup_keep_ms);
+        let settings = Settings { backup_interval_ms, keep_ms, defaults, ..settings };
         let mut catalog = Catalog::new(settings, u128::from_be_bytes(random_id()));
         let mut due = self.started;
         loop {

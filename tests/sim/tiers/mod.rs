@@ -78,6 +78,7 @@ pub(crate) struct Tiering {
     audit: Audit,
     pace_ms: u64,
     has_backups: bool,
+    keep_ms: u64,
     rng: Rng,
 }
 
@@ -103,6 +104,7 @@ impl Tiering {
             audit: Audit::default(),
             pace_ms,
             has_backups: rng.one_in(2),
+            keep_ms: pace_ms * Rng::stream(seed, "keep").pick(&[0, 10, 40, 1_000_000]),
             rng,
         })
     }
@@ -119,7 +121,9 @@ impl Tiering {
     /// A broker starts. Returns the limits of its shards.
     pub(crate) fn start(&mut self, broker: BrokerId) -> RemoteLimits {
         let limits = plan::draw_limits(self.pace_ms, self.has_backups, &mut self.rng);
+        let limits = RemoteLimits { backup_keep_ms: self.keep_ms, ..limits };
         let mut settings = Settings::new(broker, "simulated".to_owned());
+        settings.keep_ms = self.keep_ms;
         settings.backup_interval_ms = limits.backup_interval_ms;
         (settings.settle_ms, settings.retry_ms) = (self.pace_ms, self.pace_ms / 2);
         (settings.check_ms, settings.audit_ms) = (10 * self.pace_ms, 3 * LATEST_US / 1_000);

@@ -1,6 +1,7 @@
 //! A shard's requests to the object store, their limits, and what it reports about the store.
 
 use crate::id::{EffectId, Offset};
+use crate::remote::catalog::DEFAULT_KEEP_MS;
 use crate::remote::store::Operation;
 
 /// The HTTP client's buffer for one download, at its largest.
@@ -31,6 +32,8 @@ pub struct RemoteLimits {
     pub task_interval_ms: u64,
     /// `remote.log.backup.interval.ms`.
     pub backup_interval_ms: Option<u64>,
+    /// `remote.log.backup.keep.ms`, also without backups.
+    pub backup_keep_ms: u64,
     /// The time between two searches for orphans, and for which a replaced backup is kept.
     pub sweep_interval_ms: u64,
     /// The least time between two writes of one manifest.
@@ -64,6 +67,7 @@ impl RemoteLimits {
             page_entries: 256,
             task_interval_ms: 30_000,
             backup_interval_ms: None,
+            backup_keep_ms: DEFAULT_KEEP_MS,
             sweep_interval_ms: 86_400_000,
             manifest_interval_ms: 1_000,
             copy_bytes_per_second: 0,

@@ -8,11 +8,11 @@ use crate::id::{Instant, Offset, ProducerId, TopicPartition};
 use crate::invariant;
 use crate::io::event::Health;
 use crate::log::{Dirt, Log};
+use crate::steady_time::SteadyTime;
 use crate::storage::disk::DiskRoom;
 use crate::storage::index::Indexes;
 use crate::storage::memory::Memory;
 use crate::storage::merge::Merge;
-use crate::storage::steady_time::SteadyTime;
 use crate::storage::{LogSlot, Pending, Stored, Suspects};
 
 /// Producers whose last records are looked up in one step.

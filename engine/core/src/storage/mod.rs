@@ -10,7 +10,7 @@
 //! - `erasure`: old copies of records in the journal and in recycled files; `spent_rescues`
 //! - `turnover`: logs with very many producers
 //! - `removal`: logs that leave, and may return
-//! - `retention`: records that are too old or too many; `steady_time`: how old they are
+//! - `retention`: records that are too old or too many
 //! - `retention_report`: the log lines for deleted records
 //! - `cleaner`: which log is compacted; `cleaning`: one that is; `reading`: its segments
 //! - `backlog`, `pauses`: the cleaner's pace
@@ -70,7 +70,6 @@ mod retention_report;
 mod room;
 mod route;
 mod spent_rescues;
-mod steady_time;
 mod suspects;
 mod tombstones;
 mod transfers;

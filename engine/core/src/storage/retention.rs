@@ -8,9 +8,9 @@ use crate::id::{AgingTime, Instant, Now, Offset};
 use crate::io::context::Context;
 use crate::io::event::Health;
 use crate::log::Expired;
+use crate::steady_time::SteadyTime;
 use crate::storage::late::OpenTransactions;
 use crate::storage::retention_report::RetentionReport;
-use crate::storage::steady_time::SteadyTime;
 use crate::storage::{LogSlot, Storage, Stored};
 
 /// Logs that are asked in one step.

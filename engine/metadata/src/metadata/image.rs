@@ -224,6 +224,7 @@ impl Image {
         self.brokers == other.brokers
             && tiered::owner(self) == tiered::owner(other)
             && tiered::is_restoring(self) == tiered::is_restoring(other)
+            && tiered::has_backup_objects(self) == tiered::has_backup_objects(other)
     }
 
     /// The subscriptions to metrics of clients, by name.

@@ -4,14 +4,14 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use crate::metadata::Image;
-use crate::metadata::image::{Address, RegisteredBroker};
+use crate::metadata::image::{Address, KRAFT_VERSION, RegisteredBroker};
 use crate::metadata::record::BrokerId;
 
 /// The feature that Corelog's controllers register with, and the brokers under them.
 pub const CORELOG_VERSION: &str = "corelog.version";
 
 /// The levels of [`CORELOG_VERSION`] that this release supports.
-pub const CORELOG_LEVELS: RangeInclusive<i16> = 0..=COPIES_LEVEL;
+pub const CORELOG_LEVELS: RangeInclusive<i16> = 0..=HISTORY_LEVEL;
 
 /// The level of [`CORELOG_VERSION`] from which a broker reports its log ends.
 pub const LOG_ENDS_LEVEL: i16 = 2;
@@ -20,8 +20,12 @@ pub const LOG_ENDS_LEVEL: i16 = 2;
 /// to this one is ever finalized, since the brokers of that release would then refuse to start.
 pub const UNFINALIZED_LEVEL: i16 = 4;
 
-/// The level that the first mirror, tiered topic, backup or restore finalizes.
+/// The level that the first mirror or tiered topic finalizes.
 pub const COPIES_LEVEL: i16 = 5;
+
+/// The level from which the store keeps a history. A cluster that has a store gets it as soon as
+/// every node supports it.
+pub const HISTORY_LEVEL: i16 = 6;
 
 /// The longest time between two heartbeats of a broker that registers with [`CORELOG_VERSION`].
 pub const SHORT_HEARTBEAT_MS: u64 = 500;
@@ -70,6 +74,24 @@ pub fn supports(features: &[(impl AsRef<str>, RangeInclusive<i16>)], level: i16)
 #[must_use]
 pub fn finalized_level(image: &Image) -> i16 {
     image.features().get(CORELOG_VERSION).copied().unwrap_or(0)
+}
+
+/// Whether a single node has written this registration. A controller accepts none like it.
+#[must_use]
+pub fn is_single_node(broker: &RegisteredBroker) -> bool {
+    !broker.features.iter().any(|(name, _)| **name == *KRAFT_VERSION)
+}
+
+/// Whether every node reads the formats of [`HISTORY_LEVEL`]. A single node needs no level.
+#[must_use]
+pub fn reads_history(image: &Image) -> bool {
+    finalized_level(image) >= HISTORY_LEVEL || image.brokers().all(is_single_node)
+}
+
+/// Whether an operator has lowered the level to 0, in order to admit older nodes.
+#[must_use]
+pub fn was_lowered(image: &Image) -> bool {
+    finalized_level(image) == 0 && image.knows_feature(CORELOG_VERSION) && !reads_history(image)
 }
 
 /// How a broker finds its controllers and its peers, and how long it waits for them.

@@ -15,6 +15,9 @@ use crate::store::{Operation, PutMode, StoreResult};
 /// The cluster config that is set once `cluster` exists. From then on an empty store is a fault.
 pub const CLAIMED: &str = "remote.log.storage.owner.claimed";
 
+/// The default of `remote.log.backup.keep.ms`: three days, which cover a weekend.
+pub const DEFAULT_KEEP_MS: u64 = 3 * 86_400_000;
+
 /// The keys of one listing or deletion.
 pub(super) const KEYS: usize = if cfg!(test) { 3 } else { 1_000 };
 
@@ -27,6 +30,8 @@ pub struct Settings {
     pub cluster_id: String,
     /// `remote.log.backup.interval.ms`.
     pub backup_interval_ms: Option<u64>,
+    /// `remote.log.backup.keep.ms`.
+    pub keep_ms: u64,
     /// This broker's static defaults of the topic configs that delete records.
     pub defaults: BTreeMap<String, String>,
     /// Between ticks. Snapshots are at least five ticks apart.
@@ -47,6 +52,7 @@ impl Settings {
             broker,
             cluster_id,
             backup_interval_ms: None,
+            keep_ms: DEFAULT_KEEP_MS,
             defaults: BTreeMap::new(),
             settle_ms: 1_000,
             retry_ms: 1_000,

@@ -44,6 +44,10 @@ pub(crate) const REMOTE: &[Setting] = &[
             "How often all topics and the metadata are saved to the store, for `corelog cluster \
              restore`; -1 is never. `5m` suits most clusters.",
         ),
+    row("remote.log.backup.keep.ms", long(0, LONG_MAX).of(Unit::Millis)).default("3d").doc(
+        "With backups, how long deleted records and topics stay in the store, so that a mistake \
+         can be [undone](../undo.md); 0 keeps nothing. A change applies to later deletions.",
+    ),
     row("remote.log.manager.task.interval.ms", long(1, LONG_MAX).of(Unit::Millis))
         .default("30s")
         .doc("How often each tiered partition is checked for records to upload or delete."),

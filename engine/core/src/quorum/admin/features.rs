@@ -11,7 +11,7 @@ use crate::metadata::registration::cluster_features;
 use crate::metadata::{Image, Record, clear_elr, features};
 use crate::quorum::draft::Draft;
 use crate::quorum::partitions::ELR_VERSION;
-use crate::settings::cluster::{COPIES_LEVEL, CORELOG_LEVELS, CORELOG_VERSION};
+use crate::settings::cluster::{COPIES_LEVEL, CORELOG_LEVELS, CORELOG_VERSION, finalized_level};
 use crate::settings::controller::{KRAFT_LEVEL, MIN_ISR};
 use crate::{mirror, tiered};
 
@@ -88,6 +88,9 @@ fn check_own_level(image: &Image, level: i16) -> Result<(), FeatureFault> {
                  off, and let a restore finish"
             )))
         }),
+        COPIES_LEVEL if finalized_level(image) > level => Err(FeatureFault::InUse(
+            "the brokers would raise it again; to admit older nodes, lower it to 0".to_owned(),
+        )),
         COPIES_LEVEL.. => Ok(()),
         _ => Err(FeatureFault::Unsupported(COPIES_LEVEL..=*CORELOG_LEVELS.end())),
     }

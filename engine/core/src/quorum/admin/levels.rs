@@ -7,25 +7,40 @@ use crate::metadata::command::{Alteration, Configured};
 use crate::metadata::tiering::TieringCommand;
 use crate::metadata::{Command, Image, Record, Refusal};
 use crate::quorum::admin::features::{VoterFeatures, check_nodes, in_use};
-use crate::settings::cluster::{COPIES_LEVEL, CORELOG_VERSION, UNFINALIZED_LEVEL, finalized_level};
+use crate::settings::cluster::{
+    COPIES_LEVEL, CORELOG_VERSION, HISTORY_LEVEL, UNFINALIZED_LEVEL, finalized_level, was_lowered,
+};
 use crate::{mirror, tiered};
 
 /// The lowest level at which a command may run.
 #[must_use]
 pub fn needed_level(command: &Command) -> i16 {
     let makes_copies = match command {
+        _ if asks_for_history(command) => return HISTORY_LEVEL,
         Command::CreateTopics(create) => {
             let mut configs = create.topics.iter().flat_map(|topic| &topic.configs);
             configs.any(|(name, value)| value.as_ref().is_some_and(|it| makes_copy(name, it)))
         }
         Command::AlterConfigs(alter) => alter.alterations.iter().any(adds_copy),
+        _ => takes_store(command),
+    };
+    if makes_copies { COPIES_LEVEL } else { 0 }
+}
+
+/// Whether the command is the keeper's request for [`HISTORY_LEVEL`], which has no other effect.
+pub(super) fn asks_for_history(command: &Command) -> bool {
+    matches!(command, Command::Tiering(TieringCommand::SetConfigs(configs))
+        if configs.iter().any(|(name, _)| name == tiered::RAISE_LEVEL))
+}
+
+fn takes_store(command: &Command) -> bool {
+    match command {
         Command::Tiering(TieringCommand::BeginRestore { .. }) => true,
         Command::Tiering(TieringCommand::SetConfigs(configs)) => {
             configs.iter().any(|(name, value)| name == tiered::OWNER && value.is_some())
         }
         _ => false,
-    };
-    if makes_copies { COPIES_LEVEL } else { 0 }
+    }
 }
 
 fn adds_copy(Alteration { of, from, to }: &Alteration) -> bool {
@@ -64,7 +79,7 @@ pub(super) fn raise(
     voters: &VoterFeatures<'_>,
 ) -> Result<Option<Record>, Refusal> {
     let level = needed_level(command);
-    if level <= finalized_level(image) {
+    if level <= finalized_level(image) || (asks_for_history(command) && was_lowered(image)) {
         return Ok(None);
     } else if !raises_level(image, command) {
         return check_brokers(image).map(|()| None);
@@ -75,6 +90,9 @@ pub(super) fn raise(
         (id, reported.or(broker).or(image.controller(id).map(|it| &it.features)))
     }));
     check_nodes(image, &voters, CORELOG_VERSION, level).map_err(|it| Refusal::Level(level, it))?;
+    let has_history =
+        takes_store(command) && check_nodes(image, &voters, CORELOG_VERSION, HISTORY_LEVEL).is_ok();
+    let level = if has_history { HISTORY_LEVEL } else { level };
     Ok(Some(Record::FeatureLevel { name: CORELOG_VERSION.to_owned(), level }))
 }
 

@@ -65,7 +65,7 @@ pub(crate) fn decide_among(
     voters: &VoterFeatures<'_>,
 ) -> Result<Outcome, Refusal> {
     let (mut records, outcome) = records(draft, command, voters)?;
-    if !records.is_empty() {
+    if !records.is_empty() || levels::asks_for_history(command) {
         records.splice(..0, levels::raise(draft.image(), command, voters)?);
     }
     check_size(&records)?;

@@ -2,7 +2,6 @@
 //! lacks, and the rest of decisions of which only the first batches were committed.
 
 use super::heartbeat;
-use super::registration::is_single_node;
 use crate::metadata::Image;
 use crate::quorum::admin;
 use crate::quorum::draft::Draft;
@@ -10,7 +9,9 @@ use crate::quorum::notice::ControllerNotice;
 use crate::quorum::partitions::{self, Departure, ELR_VERSION};
 use crate::quorum::records;
 use crate::quorum::voters::Voter;
+use crate::settings::cluster::{CORELOG_VERSION, HISTORY_LEVEL, is_single_node};
 use crate::settings::controller::MIN_ISR;
+use crate::tiered;
 
 pub(super) fn decide(draft: &mut Draft<'_>, own: &Voter, incarnation: [u8; 16]) {
     let mut protocols = draft.settings().security_protocols.clone();
@@ -49,6 +50,11 @@ fn adopt_single_node(draft: &mut Draft<'_>) {
             draft.write(admin::min_isr_record(value));
         }
         admin::enable_elr(draft);
+    }
+    // Its store has a history, which a node of an earlier release could not read.
+    let has_store = latest.is_some() && tiered::owner(draft.image()).is_some();
+    if has_store && !draft.image().knows_feature(CORELOG_VERSION) {
+        draft.write(records::feature_level(CORELOG_VERSION, HISTORY_LEVEL));
     }
     // Earlier values of its node.id, whose registrations claim its directories.
     for broker in &former {

@@ -14,7 +14,7 @@ use crate::quorum::notice::{BrokerNotice, ControllerNotice};
 use crate::quorum::partitions::{self, Departure};
 use crate::quorum::records;
 use crate::quorum::request::{BrokerRegistration, ControllerError, Refused};
-use crate::settings::cluster::{UNFINALIZED_LEVEL, supports};
+use crate::settings::cluster::{UNFINALIZED_LEVEL, is_single_node, supports};
 use crate::settings::controller::{CORELOG_VERSION, KRAFT_LEVEL};
 
 /// Registered brokers, fenced or not.
@@ -34,11 +34,6 @@ const UNREGISTER_CONTROLLER_SINCE: i16 = 33;
 
 fn refused(error: PeerError, message: impl Into<String>) -> Refused {
     Refused::new(ControllerError::Peer(error), message)
-}
-
-/// Whether a single node has written this registration. A controller accepts none like it.
-pub(super) fn is_single_node(broker: &RegisteredBroker) -> bool {
-    !broker.features.iter().any(|(name, _)| **name == *KRAFT_VERSION)
 }
 
 /// The registration that a request of this broker epoch belongs to.

@@ -1,6 +1,7 @@
 //! What the metadata say about tiered storage, backups and a restore.
 
 pub mod grace;
+pub mod purge;
 
 use crate::id::{ProducerId, TopicId, TopicPartition};
 use crate::metadata::image::{Image, Topic};
@@ -24,6 +25,13 @@ pub const RESTORING: &str = "remote.log.storage.restoring";
 
 /// The cluster config with the lowest producer id that a restored cluster may hand out.
 pub const FIRST_PRODUCER_ID: &str = "remote.log.storage.owner.first.producer.id";
+
+/// The cluster config that is set while the store may have backups, also after they have ended.
+pub const BACKED_UP: &str = "remote.log.storage.owner.backups";
+
+/// A cluster config that is never set. Its removal asks the controller for the feature level of
+/// the history, and is no change to the controller of an earlier release.
+pub const RAISE_LEVEL: &str = "remote.log.storage.owner.level";
 
 /// Whether only brokers change this cluster config, which [`Image::tiering_configs`] then has.
 #[must_use]
@@ -58,6 +66,12 @@ pub fn deleted(image: &Image) -> impl Iterator<Item = TopicId> {
 #[must_use]
 pub fn deleted_key(topic: TopicId) -> String {
     format!("{DELETED_PREFIX}{topic}")
+}
+
+/// Whether the store may have objects of a topic that is not tiered.
+#[must_use]
+pub fn has_backup_objects(image: &Image) -> bool {
+    image.tiering.contains_key(BACKED_UP)
 }
 
 /// Whether a restore is unfinished.

@@ -5,10 +5,10 @@ use crate::metadata::Outcome;
 use crate::metadata::command::FeatureUpdate;
 use crate::metadata::image::Features;
 use crate::metadata::tiering::TieringCommand;
-use crate::settings::cluster::{COPIES_LEVEL, UNFINALIZED_LEVEL, finalized_level};
+use crate::settings::cluster::{COPIES_LEVEL, HISTORY_LEVEL, UNFINALIZED_LEVEL, finalized_level};
 use crate::{mirror, tiered};
 
-/// The highest levels of 0.2.0, of 0.3.0 and of this release.
+/// The highest levels of 0.2.0, of 0.3.0 and of a node that has no history.
 const OLDEST: i16 = 2;
 const OLD: i16 = UNFINALIZED_LEVEL;
 const NEW: i16 = COPIES_LEVEL;
@@ -117,4 +117,40 @@ fn a_mirror_without_a_level_goes_on_beside_brokers_that_have_mirrors() {
         assert_eq!(finalized_level(rig.image()), 0);
         assert_eq!(admitted(&mut rig), [!goes_on, true, true]);
     }
+}
+
+fn ask_for_history() -> Command {
+    Command::Tiering(TieringCommand::SetConfigs(vec![(tiered::RAISE_LEVEL.into(), None)]))
+}
+
+#[test]
+fn a_cluster_with_a_store_gets_the_history_once_every_node_supports_it() {
+    const BEST: i16 = HISTORY_LEVEL;
+    let [(take_store, _), ..] = first_uses();
+    for (command, broker, voters, expected) in [
+        (take_store.clone(), BEST, &[BEST, BEST][..], BEST),
+        (take_store, BEST, &[BEST, NEW], NEW),
+        (ask_for_history(), BEST, &[BEST, BEST], BEST),
+        (ask_for_history(), OLD, &[BEST, BEST], 0),
+        (ask_for_history(), BEST, &[BEST, OLD], 0),
+        (ask_for_history(), BEST, &[BEST], 0),
+    ] {
+        let mut rig = Rig::active(settings());
+        rig.join(of_level(1, broker));
+        assert_eq!(accepts(&mut rig, command, voters), expected > 0, "{broker} {voters:?}");
+        assert_eq!(finalized_level(rig.image()), expected, "{broker} {voters:?}");
+    }
+}
+
+#[test]
+fn a_lowered_level_is_not_raised_unasked() {
+    let (mut rig, voters) = (Rig::active(settings()), [HISTORY_LEVEL; 2]);
+    rig.join(of_level(1, HISTORY_LEVEL));
+    assert!(accepts(&mut rig, ask_for_history(), &voters));
+    assert!(!accepts(&mut rig, set_level(NEW, true), &voters));
+    assert!(accepts(&mut rig, set_level(0, true), &voters));
+    assert!(accepts(&mut rig, ask_for_history(), &voters));
+    assert_eq!(finalized_level(rig.image()), 0);
+    assert!(accepts(&mut rig, set_level(HISTORY_LEVEL, false), &voters));
+    assert_eq!(finalized_level(rig.image()), HISTORY_LEVEL);
 }

@@ -14,7 +14,7 @@ const USUAL_MS: i64 = 60_000;
 
 /// That time, as far as it is known.
 #[derive(Debug, Default)]
-pub(super) struct SteadyTime {
+pub struct SteadyTime {
     /// When it was equal to the clock's.
     known: Option<Now>,
     /// The previous reading of the clocks.
@@ -29,8 +29,8 @@ fn advanced(then: Now, now: Instant) -> Timestamp {
 }
 
 impl SteadyTime {
-    /// It has been this time before the shard started. Ignored for a log that arrives later.
-    pub(super) fn was(&mut self, wall: Timestamp) {
+    /// It has been this time before the start. Ignored after the first reading.
+    pub fn was(&mut self, wall: Timestamp) {
         let is_starting = self.previous.is_none();
         if is_starting && wall > self.known.map_or(Timestamp::NONE, |known| known.wall) {
             self.known = Some(Now { instant: Instant(0), wall });
@@ -38,7 +38,7 @@ impl SteadyTime {
     }
 
     /// The time that it is now.
-    pub(super) fn at(&mut self, now: Now) -> AgingTime {
+    pub fn at(&mut self, now: Now) -> AgingTime {
         let is_ahead = |then: Now| now.wall.ms_since(advanced(then, now.instant)) > USUAL_MS;
         if self.previous.replace(now).is_none_or(is_ahead) {
             self.jumped = now.instant;
