@@ -4,6 +4,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use super::lists::Lists;
 use super::{Broker, Cause, Move, Partition, Resources};
 use crate::metadata::record::BrokerId;
 
@@ -14,6 +15,8 @@ pub(super) struct Node {
     pub(super) is_available: bool,
     /// It is evacuated or unregistered, so no new assignment may name it.
     pub(super) is_leaving: bool,
+    /// Whether it has a replica in the input.
+    pub(super) is_used: bool,
     /// Whether its own excess or lack of load is a reason for a move.
     pub(super) is_in_focus: bool,
     /// Its room shrinks with each replica that it gets. One that leaves frees its space only later.
@@ -24,6 +27,7 @@ pub(super) struct Node {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Size {
     pub(super) bytes: u64,
+    pub(super) load: u64,
     /// The load of a replica that leads as often as the others.
     pub(super) shared_load: u64,
     pub(super) leader_load: u64,
@@ -33,20 +37,35 @@ impl Size {
     fn of(partition: &Partition) -> Size {
         let Partition { bytes, load, leader_load, .. } = *partition;
         let share = leader_load / partition.replicas.len().max(1) as u64;
-        Size { bytes, shared_load: load.saturating_add(share), leader_load }
+        Size { bytes, load, shared_load: load.saturating_add(share), leader_load }
     }
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Source {
+    /// In the input.
+    position: usize,
+    topic: usize,
+    size: Size,
 }
 
 #[derive(Debug)]
 pub(super) struct Layout<'a> {
     partitions: &'a [Partition],
-    /// The position in the input and the size of each partition.
-    sources: Vec<(usize, Size)>,
+    sources: Vec<Source>,
     causes: Vec<Option<Cause>>,
+    /// The nodes of each partition in the input, by its position there.
+    initial: Lists,
+    /// Whether the plan takes a broker beyond its even share of each topic.
+    gathered: Vec<bool>,
     pub(super) nodes: Vec<Node>,
     pub(super) racks: usize,
     /// The nodes of each partition.
-    pub(super) replicas: Vec<Vec<usize>>,
+    pub(super) replicas: Lists,
+    /// All partitions of each topic, ascending. Topics are numbered from 0 too.
+    pub(super) topics: Vec<Vec<usize>>,
+    /// Whether the moves may happen in any order, and some of them never.
+    pub(super) is_piecemeal: bool,
 }
 
 /// The partitions that the goal may change, largest first.
@@ -66,37 +85,60 @@ impl<'a> Layout<'a> {
         is_leaving: impl Fn(BrokerId) -> bool,
         is_concerned: impl Fn(&Partition, bool) -> bool,
     ) -> (Layout<'a>, Order) {
-        let brokers: BTreeMap<_, _> = brokers.iter().map(|broker| (broker.id, broker)).collect();
-        let (mut racks, mut numbers, mut nodes) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
-        for (&id, broker) in &brokers {
-            let next = racks.len();
-            let rack = *racks.entry(broker.rack.as_deref()).or_insert(next);
-            let (is_leaving, resources) = (is_leaving(id), broker.resources);
-            let is_available = broker.is_available && !is_leaving;
-            numbers.insert(id, nodes.len());
-            nodes.push(Node { id, rack, is_available, is_leaving, is_in_focus: true, resources });
-        }
-        let mut number = |&id: &BrokerId| {
-            *numbers.entry(id).or_insert_with(|| {
-                let (is_available, is_leaving, resources) = (false, true, Resources::default());
-                let is_in_focus = false;
-                nodes.push(Node { id, rack: 0, is_available, is_leaving, is_in_focus, resources });
-                nodes.len() - 1
-            })
-        };
-        let (positions, order) = sorted(partitions, |one| {
-            let is_registered = || one.replicas.iter().all(|id| brokers.contains_key(id));
-            !one.is_pinned && !one.replicas.is_empty() && is_concerned(one, is_registered())
+        let (mut nodes, racks) = registered(brokers, is_leaving);
+        let known = nodes.len();
+        let initial = numbered(&mut nodes, partitions);
+        let (sorted, changeable) = sorted(partitions, |position, one| {
+            let is_registered = initial[position].iter().all(|node| *node < known);
+            !one.is_pinned && !one.replicas.is_empty() && is_concerned(one, is_registered)
         });
-        let sources = Vec::from_iter(positions.iter().map(|at| (*at, Size::of(&partitions[*at]))));
-        let inputs = positions.iter().map(|at| &partitions[*at]);
-        let replicas = inputs.map(|one| one.replicas.iter().map(&mut number).collect()).collect();
-        let (causes, racks) = (vec![None; partitions.len()], racks.len().max(1));
-        (Layout { partitions, sources, causes, nodes, racks, replicas }, order)
+        let count = initial.iter().map(<[usize]>::len).sum();
+        let (mut replicas, mut topics) = (Lists::with_capacity(sorted.len(), count), Vec::new());
+        for (number, Source { position, topic, .. }) in sorted.iter().enumerate() {
+            replicas.push(initial[*position].iter().copied());
+            topics.resize(topics.len().max(topic + 1), Vec::new());
+            topics[*topic].push(number);
+        }
+        let open = |all: &Vec<usize>| {
+            let count = all.partition_point(|number| *number < changeable);
+            (count > 1).then(|| all[..count].to_vec())
+        };
+        let mut order = Order {
+            all: (0..changeable).collect(),
+            topics: topics.iter().filter_map(open).collect(),
+        };
+        order.topics.sort_by_cached_key(|all| Reverse(sorted[all[all.len() / 2]].size.bytes));
+        let layout = Layout {
+            partitions,
+            sources: sorted,
+            causes: vec![None; partitions.len()],
+            initial,
+            gathered: vec![false; topics.len()],
+            nodes,
+            racks,
+            replicas,
+            topics,
+            is_piecemeal: false,
+        };
+        (layout, order)
     }
 
     pub(super) fn size(&self, partition: usize) -> Size {
-        self.sources[partition].1
+        self.sources[partition].size
+    }
+
+    pub(super) fn topic(&self, partition: usize) -> usize {
+        self.sources[partition].topic
+    }
+
+    /// A partition's nodes in the input, if the plan has touched it.
+    pub(super) fn before(&self, partition: usize) -> Option<&[usize]> {
+        self.causes[partition].map(|_| &self.initial[self.position(partition)])
+    }
+
+    /// Notes that a partition's move takes a broker beyond its even share of the topic.
+    pub(super) fn note_gathering(&mut self, partition: usize) {
+        self.gathered[self.sources[partition].topic] = true;
     }
 
     /// Whether a broker may take a replica of a partition.
@@ -120,7 +162,7 @@ impl<'a> Layout<'a> {
 
     /// A partition's position in the input.
     pub(super) fn position(&self, partition: usize) -> usize {
-        self.sources[partition].0
+        self.sources[partition].position
     }
 
     pub(super) fn input(&self, partition: usize) -> &Partition {
@@ -137,16 +179,16 @@ impl<'a> Layout<'a> {
     pub(super) fn moves(&self) -> Vec<Move> {
         let mut moves = Vec::new();
         for (number, after) in self.replicas.iter().enumerate() {
-            let (partition, Some(cause)) = (self.position(number), self.causes[number]) else {
+            let (Some(before), Some(cause)) = (self.before(number), self.causes[number]) else {
                 continue;
             };
-            let before = &self.partitions[partition];
-            let ids = || after.iter().map(|node| self.nodes[*node].id);
-            let is_same = after.len() == before.replicas.len()
-                && ids().next() == before.replicas.first().copied()
-                && ids().all(|id| before.replicas.contains(&id));
+            let is_same = after.len() == before.len()
+                && after.first() == before.first()
+                && after.iter().all(|node| before.contains(node));
             if !is_same {
-                moves.push(Move { partition, replicas: ids().collect(), cause });
+                let replicas = after.iter().map(|node| self.nodes[*node].id).collect();
+                let gathers = self.gathered[self.topic(number)];
+                moves.push(Move { partition: self.position(number), replicas, cause, gathers });
             }
         }
         moves.sort_unstable_by_key(|one| one.partition);
@@ -154,31 +196,78 @@ impl<'a> Layout<'a> {
     }
 }
 
-/// The positions of the partitions that may change, in their order, then of the others.
+/// The nodes of the brokers by their ids, and the number of racks.
+fn registered(brokers: &[Broker], is_leaving: impl Fn(BrokerId) -> bool) -> (Vec<Node>, usize) {
+    let brokers: BTreeMap<_, _> = brokers.iter().map(|broker| (broker.id, broker)).collect();
+    let (mut racks, mut nodes) = (BTreeMap::new(), Vec::new());
+    for (&id, broker) in &brokers {
+        let next = racks.len();
+        nodes.push(Node {
+            id,
+            rack: *racks.entry(broker.rack.as_deref()).or_insert(next),
+            is_available: broker.is_available && !is_leaving(id),
+            is_leaving: is_leaving(id),
+            is_used: false,
+            is_in_focus: true,
+            resources: broker.resources,
+        });
+    }
+    (nodes, racks.len().max(1))
+}
+
+/// The nodes of each partition. Brokers that are not registered get the next numbers.
+fn numbered(nodes: &mut Vec<Node>, partitions: &[Partition]) -> Lists {
+    let mut numbers = Vec::from_iter(nodes.iter().map(|node| node.id).zip(0..));
+    let mut number = |&id: &BrokerId| {
+        let at = numbers.binary_search_by_key(&id, |(id, _)| *id).unwrap_or_else(|at| {
+            numbers.insert(at, (id, nodes.len()));
+            nodes.push(Node {
+                id,
+                rack: 0,
+                is_available: false,
+                is_leaving: true,
+                is_used: true,
+                is_in_focus: false,
+                resources: Resources::default(),
+            });
+            at
+        });
+        let node: usize = numbers[at].1;
+        nodes[node].is_used = true;
+        node
+    };
+    let mut lists = Lists::with_capacity(partitions.len(), 3 * partitions.len());
+    partitions.iter().for_each(|one| lists.push(one.replicas.iter().map(&mut number)));
+    lists
+}
+
+/// The partitions that may change, in their order, and then the others. Also the number of the
+/// former.
 fn sorted(
     partitions: &[Partition],
-    may_change: impl Fn(&Partition) -> bool,
-) -> (Vec<usize>, Order) {
-    let mut topics: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
-    let (mut keys, mut others) = (Vec::new(), Vec::new());
-    for (at, partition) in partitions.iter().enumerate() {
-        if may_change(partition) {
-            let siblings = topics.entry(partition.topic).or_default();
-            keys.push((Reverse(partition.bytes), siblings.len(), at));
-            siblings.push(at);
-        } else {
-            others.push(at);
+    may_change: impl Fn(usize, &Partition) -> bool,
+) -> (Vec<Source>, usize) {
+    // Each topic's number, and its partitions so far that may change.
+    let mut topics: BTreeMap<usize, (usize, u32)> = BTreeMap::new();
+    let mut sources = Vec::with_capacity(partitions.len());
+    let (mut keys, mut others) = (Vec::with_capacity(partitions.len()), Vec::new());
+    for run in partitions.chunk_by(|a, b| a.topic == b.topic) {
+        let next = topics.len();
+        let (topic, siblings) = topics.entry(run[0].topic).or_insert((next, 0));
+        for partition in run {
+            let position = sources.len();
+            sources.push(Source { position, topic: *topic, size: Size::of(partition) });
+            if may_change(position, partition) {
+                // One number compares faster than its three parts.
+                let rest = u64::from(*siblings) << 32 | position as u64;
+                keys.push(u128::from(!partition.bytes) << 64 | u128::from(rest));
+                *siblings += 1;
+            } else {
+                others.push(position);
+            }
         }
     }
     keys.sort_unstable();
-    let mut numbers = vec![0; partitions.len()];
-    keys.iter().enumerate().for_each(|(number, (.., at))| numbers[*at] = number);
-    let mut topics: Vec<_> = topics.into_values().filter(|topic| topic.len() > 1).collect();
-    for topic in &mut topics {
-        topic.iter_mut().for_each(|at| *at = numbers[*at]);
-        topic.sort_unstable();
-    }
-    topics.sort_by_cached_key(|topic| keys[topic[topic.len() / 2]].0);
-    let order = Order { all: (0..keys.len()).collect(), topics };
-    (keys.into_iter().map(|(.., at)| at).chain(others).collect(), order)
+    let positions = keys.iter().map(|key| *key as u32 as usize).chain(others);
+    (positions.map(|position| sources[position]).collect(), keys.len())
 }

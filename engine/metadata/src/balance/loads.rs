@@ -108,7 +108,7 @@ impl Loads {
             let amounts = loads.amounts(layout, partition);
             subject.of(replicas).iter().for_each(|node| loads.add(*node, amounts));
             if subject == Subject::Leaders {
-                let load = layout.input(partition).load.min(LARGEST).into();
+                let load = layout.size(partition).load.min(LARGEST).into();
                 replicas.iter().for_each(|node| loads.add(*node, Amounts([0, 0, load])));
             }
         }

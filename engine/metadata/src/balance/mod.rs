@@ -6,13 +6,16 @@
 //! The autopilot takes the same stages one at a time, with thresholds of its own
 //! (docs/design/autopilot.md).
 
+mod effort;
 mod layout;
+mod lists;
 mod loads;
 mod ranking;
 mod required;
 mod spread;
 pub(crate) mod stage;
 pub(crate) mod thresholds;
+mod topics;
 
 use crate::metadata::record::BrokerId;
 use layout::Layout;
@@ -75,6 +78,8 @@ pub struct Partition {
 pub enum Goal {
     /// Each partition in as many racks as possible; then even load; then even bytes and counts of
     /// replicas and of preferred leaders. Differences within a tenth of the mean start no move.
+    /// Counts never take a broker beyond its even share of a topic, and the others only as a last
+    /// resort.
     Balance,
     /// No replica on this broker, which may be dead or unregistered.
     Evacuate(BrokerId),
@@ -96,6 +101,9 @@ pub struct Move {
     pub replicas: Vec<BrokerId>,
     /// The highest purpose that it serves.
     pub cause: Cause,
+    /// Whether the plan takes a broker beyond its even share of the partition's topic, because its
+    /// goal leaves no other way.
+    pub gathers: bool,
 }
 
 /// The purposes of moves, the highest first.
@@ -156,6 +164,7 @@ pub fn plan(
             required::resize(&mut layout, &order, Some(factor))?;
         }
     }
+    required::succeed_leaders(&mut layout, &order);
     spread::even_out(&mut layout, &order, Subject::Leaders, Thresholds::COMMAND);
     Ok(layout.moves())
 }

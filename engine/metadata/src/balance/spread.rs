@@ -4,15 +4,20 @@
 //! bytes start with the largest partitions, which takes the fewest moves. Sweeps for counts start
 //! with the smallest, and those for load with the most load for their bytes, which copies the
 //! fewest bytes. Load has priority: no move for bytes or counts makes it uneven.
+//!
+//! No sweep takes a broker beyond its even share of a topic, unless the source was as far beyond
+//! its own. If that leaves load or bytes uneven, further sweeps allow it, by as little as suffices.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::cmp::Reverse;
 
 use super::Cause;
+use super::effort::Effort;
 use super::layout::{Layout, Order};
 use super::loads::{Amounts, Loads, Measure, Subject};
 use super::ranking::{RACKS, Ranking};
-use super::thresholds::{Band, NOISE_BYTES, NOISE_LOAD, Threshold, Thresholds};
+use super::thresholds::{Band, GATHERING_BYTES, NOISE_BYTES, NOISE_LOAD, Threshold, Thresholds};
+use super::topics::Topics;
 
 /// Moves for load can make bytes uneven again. The two alternate at most so often.
 const TURNS: usize = 3;
@@ -26,6 +31,9 @@ const BYTES_PER_LOAD: i128 = 1 << 20;
 
 /// A partition moves for load only if the mean replica has at most so many times its load.
 const LIGHTEST: i128 = 8;
+
+/// The steps by which a topic's spread yields to load or bytes.
+const SLACKS: [i64; 4] = [1, 3, 16, i64::MAX];
 
 #[derive(Clone, Copy, Debug)]
 struct Sweep {
@@ -42,38 +50,27 @@ struct Sweep {
     evens_sizes: bool,
     /// Only moves that are clearly worthwhile, so that no noise in the figures allows one.
     is_strict: bool,
+    /// How far a move may gather its topic.
+    slack: i64,
 }
 
 impl Sweep {
     fn new(measure: Measure, tolerance: i128) -> Sweep {
-        let (crosses_mean, spreads_topic, evens_sizes) = (false, false, measure != Measure::Load);
-        let (band, is_strict) = (None, false);
-        Sweep { measure, tolerance, band, crosses_mean, spreads_topic, evens_sizes, is_strict }
-    }
-}
-
-/// The replicas that could not leave a broker in this sweep, because the load would become uneven.
-/// Heavier ones could not either, so they are not tried.
-#[derive(Clone, Copy, Debug, Default)]
-struct Refusals {
-    /// The number and the load of the latest ones.
-    count: i128,
-    sum: i128,
-    /// The mean load of those before.
-    bar: Option<i128>,
-}
-
-impl Refusals {
-    /// Partitions differ in the targets that they allow, so it takes so many to set the bar.
-    const BATCH: i128 = 16;
-
-    fn with(self, load: i128) -> Refusals {
-        match (self.count + 1, self.sum + load) {
-            (Refusals::BATCH, sum) => {
-                Refusals { bar: Some(sum / Refusals::BATCH), ..Refusals::default() }
-            }
-            (count, sum) => Refusals { count, sum, ..self },
+        Sweep {
+            measure,
+            tolerance,
+            band: None,
+            crosses_mean: false,
+            spreads_topic: false,
+            evens_sizes: measure != Measure::Load,
+            is_strict: false,
+            slack: 0,
         }
+    }
+
+    /// The same without regard to the topics.
+    fn loose(self) -> Sweep {
+        Sweep { slack: i64::MAX, ..self }
     }
 }
 
@@ -83,11 +80,11 @@ struct Spreader<'a, 'b> {
     loads: Loads,
     /// By the measure of the current sweep.
     ranking: Ranking,
-    /// The least and the greatest load in the ranking when the sweep began.
-    range: (i128, i128),
-    /// Each broker's share of the current topic.
-    topic_counts: Vec<i64>,
-    refusals: Vec<Cell<Refusals>>,
+    /// Each broker's level by that measure, and a lower bound of the available ones.
+    levels: Vec<i128>,
+    least: i128,
+    topics: Topics,
+    efforts: Vec<RefCell<Effort>>,
     /// Whether the search for a target has met one that only the load forbids.
     has_refused: Cell<bool>,
 }
@@ -99,15 +96,16 @@ pub(super) fn even_out(
     subject: Subject,
     thresholds: Thresholds,
 ) {
-    let (loads, topic_counts) = (Loads::new(layout, subject), vec![0; layout.nodes.len()]);
+    let (loads, topics) = (Loads::new(layout, subject), Topics::new(layout, subject));
     let mut spreader = Spreader {
         layout,
         subject,
         loads,
         ranking: Ranking::default(),
-        range: (0, 0),
-        topic_counts,
-        refusals: Vec::new(),
+        levels: Vec::new(),
+        least: 0,
+        topics,
+        efforts: Vec::new(),
         has_refused: Cell::new(false),
     };
     for _ in 0..TURNS {
@@ -128,15 +126,25 @@ fn directed<T>(items: &[T], measure: Measure) -> impl Iterator<Item = &T> {
 
 impl Spreader<'_, '_> {
     fn even_sizes(&mut self, order: &Order, thresholds: Thresholds) {
-        let (mut sweeps, mut is_uneven) = (Vec::new(), false);
+        let (mut sweeps, mut last_resort, mut is_uneven) = (Vec::new(), None, false);
         for (measure, threshold) in
             [(Measure::Bytes, thresholds.bytes), (Measure::Count, thresholds.count)]
         {
             let Some(threshold) = threshold else { continue };
             let [begin, end] =
                 self.tolerances(measure, threshold).map(|it| Sweep::new(measure, it));
-            let begins = self.has_move(order, Sweep { is_strict: true, ..begin });
-            sweeps.push(if begins { end } else { begin });
+            // The leaders' bytes only stand in for a load that is not known.
+            let may_gather = measure == Measure::Bytes
+                && (self.subject == Subject::Replicas || !self.loads.has_load());
+            let loose = |tolerance: i128| {
+                may_gather
+                    .then(|| Sweep::new(measure, tolerance.max(GATHERING_BYTES.into())).loose())
+            };
+            let mut tests = [Some(begin), loose(begin.tolerance)].into_iter().flatten();
+            let begins = tests.any(|it| self.has_move(order, Sweep { is_strict: true, ..it }));
+            let sweep = if begins { end } else { begin };
+            last_resort = last_resort.or(loose(begin.tolerance.midpoint(sweep.tolerance)));
+            sweeps.push(sweep);
             is_uneven |= begins;
         }
         if !is_uneven {
@@ -149,11 +157,33 @@ impl Spreader<'_, '_> {
                 self.sweep(order, Sweep { crosses_mean, spreads_topic, ..sweep });
             }
         }
-        for _ in 0..if self.loads.has_load() { REPEATS } else { usize::MAX } {
-            if sweeps.iter().filter(|sweep| self.sweep(order, **sweep)).count() == 0 {
+        let has_load = self.loads.has_load();
+        let [repeats, resorts] = if has_load { [REPEATS, 1] } else { [usize::MAX; 2] };
+        self.repeat(order, &sweeps, repeats);
+        for _ in 0..resorts {
+            if !last_resort.is_some_and(|sweep| self.gather(order, sweep)) {
                 break;
             }
+            self.repeat(order, &sweeps, repeats);
         }
+    }
+
+    /// Sweeps until nothing moves, but at most so often. Returns whether anything has moved.
+    fn repeat(&mut self, order: &Order, sweeps: &[Sweep], most: usize) -> bool {
+        let moves = |_: &usize| sweeps.iter().filter(|it| self.sweep(order, **it)).count() > 0;
+        (0..most).take_while(moves).count() > 0
+    }
+
+    /// Lets the topics' spread yield, a step at a time. Returns whether anything has moved.
+    fn gather(&mut self, order: &Order, sweep: Sweep) -> bool {
+        let mut has_moved = false;
+        for slack in SLACKS {
+            if !self.has_move(order, sweep.loose()) {
+                break;
+            }
+            has_moved |= self.repeat(order, &[Sweep { slack, ..sweep }], REPEATS);
+        }
+        has_moved
     }
 
     /// The differences at which moves begin and end.
@@ -171,16 +201,19 @@ impl Spreader<'_, '_> {
     fn even_load(&mut self, order: &Order, [begin, end]: [Band; 2]) -> bool {
         let (mean, part) =
             (self.loads.mean(Measure::Load), |percent| self.loads.part(Measure::Load, percent));
-        let [begin, end] =
-            [(begin, NOISE_LOAD), (end, NOISE_LOAD / 4)].map(|(band, floor)| Sweep {
+        let sweeps = |band: Band, floor: u64| {
+            [band, band.for_gathering()].map(|band| Sweep {
                 band: Some([mean - part(band.below), mean + part(band.above)]),
                 ..Sweep::new(Measure::Load, part(band.apart).max(floor.into()))
-            });
+            })
+        };
+        let ([begin, demand], [end, last_resort]) =
+            (sweeps(begin, NOISE_LOAD), sweeps(end, NOISE_LOAD / 4));
         if !self.rank(begin) {
             return false;
         }
         let order = self.worth_moving(order);
-        if !self.has_move(&order, begin) {
+        if !self.has_move(&order, begin) && !self.has_move(&order, demand.loose()) {
             return false;
         }
         for (crosses_mean, evens_sizes) in [(true, true), (true, false), (false, true)] {
@@ -188,11 +221,8 @@ impl Spreader<'_, '_> {
                 self.sweep(&order, Sweep { crosses_mean, evens_sizes, ..end });
             }
         }
-        for _ in 0..REPEATS {
-            if !self.sweep(&order, end) {
-                break;
-            }
-        }
+        self.repeat(&order, &[end], REPEATS);
+        self.gather(&order, last_resort);
         true
     }
 
@@ -220,10 +250,12 @@ impl Spreader<'_, '_> {
 
     /// Sorts the brokers for a sweep. Returns whether any two are uneven enough for it.
     fn rank(&mut self, sweep: Sweep) -> bool {
-        self.ranking = Ranking::new(self.layout, |node| self.loads.get(node, sweep.measure));
-        self.range = self.ranking.range();
-        self.refusals = vec![Cell::default(); self.layout.nodes.len()];
-        let (least, most) = self.range;
+        let nodes = 0..self.layout.nodes.len();
+        self.levels = nodes.map(|node| self.loads.get(node, sweep.measure)).collect();
+        self.ranking = Ranking::new(self.layout, |node| self.levels[node]);
+        self.efforts = vec![RefCell::default(); self.levels.len()];
+        let (least, most) = self.ranking.range();
+        self.least = least;
         most - least > sweep.tolerance
             && sweep.band.is_none_or(|[low, high]| least < low || most > high)
     }
@@ -236,64 +268,70 @@ impl Spreader<'_, '_> {
         let groups =
             if sweep.spreads_topic { &order.topics[..] } else { std::slice::from_ref(&order.all) };
         let mut has_moved = false;
-        self.topic_counts.fill(0);
         for group in directed(groups, sweep.measure) {
-            if sweep.spreads_topic {
-                self.count_topic(group, 1);
-            }
             for &partition in directed(group, sweep.measure) {
                 while let Some((position, to)) = self.find(partition, sweep) {
                     self.shift(partition, position, to, sweep.measure);
                     has_moved = true;
                 }
             }
-            if sweep.spreads_topic {
-                self.count_topic(group, -1);
-            }
         }
         has_moved
     }
 
-    fn count_topic(&mut self, partitions: &[usize], sign: i64) {
-        for partition in partitions {
-            for node in self.subject.of(&self.layout.replicas[*partition]) {
-                self.topic_counts[*node] += sign;
-            }
-        }
-    }
-
     /// The position of the replica to move and its new broker, across the widest difference.
     fn find(&self, partition: usize, sweep: Sweep) -> Option<(usize, usize)> {
-        let load = |node: usize| self.loads.get(node, sweep.measure);
-        let amounts = self.loads.amounts(self.layout, partition);
-        let sources = self.subject.of(&self.layout.replicas[partition]).iter().copied().enumerate();
-        let moves = sources.filter_map(|(position, from)| {
-            let (weight, refusals) = (amounts[Measure::Load], &self.refusals[from]);
-            if refusals.get().bar.is_some_and(|bar| weight >= bar) {
-                return None;
+        let mean = if sweep.crosses_mean { self.loads.mean(sweep.measure) } else { 0 };
+        let (lowest, mut best) = (mean.max(self.least + sweep.tolerance), None);
+        for (position, &from) in
+            self.subject.of(&self.layout.replicas[partition]).iter().enumerate()
+        {
+            if self.levels[from] > lowest
+                && let Some(to) = self.search(partition, from, sweep)
+            {
+                best = best.max(Some((self.levels[from] - self.levels[to], position, to)));
             }
-            let to = self.destination(partition, from, sweep);
-            if self.has_refused.take() && to.is_none() {
-                refusals.set(refusals.get().with(weight));
-            }
-            let to = to?;
-            Some((load(from) - load(to), position, to))
-        });
-        moves.max().map(|(_, position, to)| (position, to))
+        }
+        best.map(|(_, position, to)| (position, to))
     }
 
-    /// The least loaded broker that may take over from this one.
-    fn destination(&self, partition: usize, from: usize, sweep: Sweep) -> Option<usize> {
-        let layout = &*self.layout;
+    /// The new broker of a replica, unless the search is not worth its effort.
+    fn search(&self, partition: usize, from: usize, sweep: Sweep) -> Option<usize> {
+        let (amounts, mut effort) =
+            (self.loads.amounts(self.layout, partition), self.efforts[from].borrow_mut());
+        if !effort.admits(amounts[Measure::Load]) {
+            return None;
+        }
+        let ceiling = self.ceiling(from, amounts, sweep).filter(|most| *most >= self.least)?;
+        let to = self.destination(partition, from, ceiling, sweep);
+        if self.has_refused.take() && to.is_none() {
+            effort.refuse(amounts[Measure::Load]);
+        }
+        if self.subject == Subject::Replicas && self.loads.has_load() {
+            effort.note(to.is_some());
+        }
+        to
+    }
+
+    /// The least loaded broker, up to a `ceiling`, that may take over from this one.
+    fn destination(
+        &self,
+        partition: usize,
+        from: usize,
+        ceiling: i128,
+        sweep: Sweep,
+    ) -> Option<usize> {
+        let (layout, topic) = (&*self.layout, self.layout.topic(partition));
         let (replicas, amounts) =
             (&layout.replicas[partition], self.loads.amounts(layout, partition));
-        // No move takes its source below the least load, so that stays a lower bound.
-        let ceiling = self.ceiling(from, amounts, sweep).filter(|most| *most >= self.range.0)?;
-        let ranked = |to: usize| (self.loads.get(to, sweep.measure), to);
+        let ranked = |to: usize| (self.levels[to], to);
         let fits = |&(load, to): &(i128, usize)| {
             load <= ceiling
                 && layout.nodes[to].is_available
+                && (!sweep.spreads_topic
+                    || self.topics.count(topic, to) + 1 < self.topics.count(topic, from))
                 && self.is_better(from, to, amounts, sweep)
+                && self.topics.gathering(topic, from, to) <= sweep.slack
         };
         if self.subject == Subject::Leaders {
             return replicas.iter().copied().map(ranked).filter(fits).min().map(|(_, to)| to);
@@ -336,22 +374,21 @@ impl Spreader<'_, '_> {
             (is_idle || self.is_busy(from, sweep))
                 && (source - target) * 4 >= (steps[0] + steps[1]) * 3
         };
-        (!sweep.spreads_topic || self.topic_counts[to] + 1 < self.topic_counts[from])
-            && sweep.band.map_or_else(keeps_load, evens_load)
+        sweep.band.map_or_else(keeps_load, evens_load)
             && (!sweep.evens_sizes || loads.improves(from, to, amounts, margin))
     }
 
     /// Whether a broker is above a sweep's band, so that any less loaded one may relieve it.
     fn is_busy(&self, node: usize, sweep: Sweep) -> bool {
-        sweep.band.is_none_or(|[_, high]| {
-            self.layout.nodes[node].is_in_focus && self.loads.get(node, sweep.measure) > high
-        })
+        sweep
+            .band
+            .is_none_or(|[_, high]| self.layout.nodes[node].is_in_focus && self.levels[node] > high)
     }
 
     /// The greatest load of a broker to which a partition of this size may move from this one.
     fn ceiling(&self, from: usize, amounts: Amounts, sweep: Sweep) -> Option<i128> {
         let step = self.loads.step(from, amounts, sweep.measure).max(1);
-        let (load, mean) = (self.loads.get(from, sweep.measure), self.loads.mean(sweep.measure));
+        let (load, mean) = (self.levels[from], self.loads.mean(sweep.measure));
         // A move may reverse the difference, but only to a third of it.
         let mut ceiling = load - (sweep.tolerance + 1).max(step * 3 / 2);
         if let Some([low, _]) = sweep.band.filter(|_| !self.is_busy(from, sweep)) {
@@ -383,11 +420,20 @@ impl Spreader<'_, '_> {
         self.layout.explain(partition, cause);
         self.loads.remove(from, amounts);
         self.loads.add(to, amounts);
-        // A new leader is one of the replicas, so its choice needs no ranking.
-        for node in [from, to].into_iter().filter(|_| self.subject == Subject::Replicas) {
-            self.ranking.set(self.layout, node, self.loads.get(node, measure));
+        let topic = self.layout.topic(partition);
+        if self.topics.gathering(topic, from, to) > 0 {
+            self.layout.note_gathering(partition);
         }
-        self.topic_counts[from] -= 1;
-        self.topic_counts[to] += 1;
+        self.topics.remove(topic, from);
+        self.topics.add(topic, to);
+        [from, to].into_iter().for_each(|node| self.levels[node] = self.loads.get(node, measure));
+        // A new leader is one of the replicas, so its choice needs no ranking. No move takes its
+        // source below the least load, so that stays a lower bound.
+        if self.subject == Subject::Replicas {
+            for node in [from, to] {
+                self.ranking.set(self.layout, node, self.levels[node]);
+            }
+            self.least = self.ranking.racks().next().map_or(0, |(least, _)| least);
+        }
     }
 }

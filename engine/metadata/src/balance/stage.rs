@@ -50,6 +50,7 @@ pub(crate) fn plan(brokers: &[Broker], partitions: &[Partition], stage: Stage<'_
             Stage::Replicas(_) | Stage::Leaders { .. } => is_registered,
         },
     );
+    layout.is_piecemeal = true;
     let mut shares = BTreeMap::new();
     match stage {
         Stage::Replace { gone, dark } => required::replace(&mut layout, &order, gone, dark),
@@ -57,11 +58,13 @@ pub(crate) fn plan(brokers: &[Broker], partitions: &[Partition], stage: Stage<'_
             let excess = layout.nodes.iter().map(|node| of.get(&node.id).copied().unwrap_or(0));
             let excess = excess.collect();
             required::relieve(&mut layout, &order, excess);
+            required::succeed_leaders(&mut layout, &order);
         }
         Stage::Replicas(thresholds) => {
             shares = shares_of(&layout, Subject::Replicas);
             required::fix_racks(&mut layout, &order);
             spread::even_out(&mut layout, &order, Subject::Replicas, thresholds);
+            required::succeed_leaders(&mut layout, &order);
         }
         Stage::Leaders { thresholds, focus } => {
             shares = shares_of(&layout, Subject::Leaders);

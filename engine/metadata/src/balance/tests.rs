@@ -184,6 +184,40 @@ fn a_new_broker_gets_its_share_of_each_topic_and_nothing_else_moves() {
 }
 
 #[test]
+fn no_goal_gathers_a_topic_without_need() {
+    // Topic 1 is the first of each row, and must end with at most so many replicas on a broker.
+    for (racks, topic, others, goal, most) in [
+        ("....", "1 2 3 1", "123:1 231:1 312:1 ".repeat(4), Goal::Balance, 1),
+        ("....", "1:3 2:3 3:3 1:3", "123:2 231:2 312:2 ".repeat(4), Goal::Balance, 1),
+        ("....", "1 1 1", "2:9 3:9 ".repeat(4), Goal::Evacuate(BrokerId(1)), 1),
+        ("aabb", "12 12 12 12", "1:9 2:9 3:9 ".repeat(4) + "4:1", Goal::Balance, 2),
+        ("....", "1 2 3 4", "123:9 ".repeat(4), Goal::Factor { topic: 1, factor: 2 }, 2),
+        ("....", "14 24 34 41", "123:9 ".repeat(4), Goal::Factor { topic: 1, factor: 1 }, 1),
+    ] {
+        let own = partitions(topic).into_iter().map(|one| Partition { topic: 1, ..one });
+        let mut after =
+            planned(&brokers(racks), &Vec::from_iter(own.chain(partitions(&others))), goal);
+        after.retain(|one| one.topic == 1);
+        let counts = sums(&after, 3, |_| 1);
+        assert!(counts.iter().all(|count| *count <= most), "{topic} {goal:?}: {counts:?}");
+    }
+}
+
+#[test]
+fn an_evacuation_spreads_a_topics_leaders_and_fills_no_disk_for_its_spread() {
+    let goal = Goal::Evacuate(BrokerId(1));
+    let mut before = partitions("123 123 123 34 34 43 43");
+    before[3..].iter_mut().for_each(|one| one.topic = 1);
+    assert_eq!(sums(&planned(&brokers("...."), &before, goal)[..3], 1, |_| 1), [0, 1, 1, 1]);
+
+    let mut brokers = brokers("...");
+    brokers[1].resources.room = Some(GIB);
+    let moves = plan(&brokers, &partitions("1:2 1:2"), goal).expect("enough brokers");
+    assert_eq!(written(&applied(&partitions("1 1"), &moves)), "3 3");
+    assert!(moves.iter().all(|one| one.gathers));
+}
+
+#[test]
 fn equal_counts_do_not_hide_unequal_sizes() {
     let before = partitions(&format!("{} {}", "1:50 ".repeat(4), "2 ".repeat(4)));
     let after = planned(&brokers(".."), &before, Goal::Balance);

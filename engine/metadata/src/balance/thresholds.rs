@@ -8,6 +8,9 @@ pub(crate) const NOISE_LOAD: u64 = 500_000;
 /// A smaller difference of bytes is noise.
 pub(crate) const NOISE_BYTES: u64 = 1 << 20;
 
+/// A topic's spread does not yield to a smaller difference of bytes.
+pub(super) const GATHERING_BYTES: u64 = 1 << 30;
+
 /// For bytes or counts: differences between two brokers, in percent of the mean.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Threshold {
@@ -35,6 +38,12 @@ impl Band {
     pub(crate) const SAFE: Band = Band { above: 2, below: 8, apart: 0 };
     /// Moves for load end within this one.
     pub(crate) const END: Band = Band { above: 3, below: 6, apart: 2 };
+
+    /// A topic's spread yields to the load only outside this band and [`Band::KEPT`].
+    pub(super) fn for_gathering(self) -> Band {
+        let Band { above, below, .. } = Band::KEPT;
+        Band { above: self.above.max(above), below: self.below.max(below), ..self }
+    }
 }
 
 /// The measures to even out.

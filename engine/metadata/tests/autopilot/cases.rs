@@ -12,6 +12,7 @@ use corelog_metadata::metadata::image::Reason;
 use corelog_metadata::metadata::record::BrokerId;
 
 use crate::checker::Allowed;
+use crate::commands::{balance, pause};
 use crate::events::{Event, Shape, befall};
 use crate::random::Random;
 use crate::run::{Run, most, text};
@@ -90,6 +91,71 @@ fn a_dead_broker_is_replaced_in_time_and_refilled_when_it_returns() {
     run.world.start(3);
     run.rounds(5 * HOUR);
     assert_eq!(counts(&run), [30; 4]);
+}
+
+/// The most replicas, and the most leaders, that a node has of a topic.
+fn gathered(run: &Run, topic: usize) -> [usize; 2] {
+    let parts = || run.world.parts.iter().filter(|part| part.topic == topic);
+    let of = |node: usize| {
+        let held = parts().filter(|part| part.replicas.contains(&node));
+        [held.count(), parts().filter(|part| part.leader == Some(node)).count()]
+    };
+    [0, 1].map(|at| (0..run.world.nodes.len()).map(|node| of(node)[at]).max().unwrap_or(0))
+}
+
+#[test]
+fn a_broker_that_returns_gets_no_more_than_its_share_of_a_topic() {
+    // The bytes and the load of the topics under watch, and of the others. A plan for counts tries
+    // the smallest partitions first, one for bytes the largest, and one for load the busiest.
+    for ([bytes, load], others) in
+        [([0.0, 0.0], [0.1 * MIB, 0.0]), ([1.2 * GIB, 0.0], [GIB, 0.0]), ([MIB, 2e6], [GIB, 1e6])]
+    {
+        for by_command in [false, true] {
+            let mut run = cluster("aaaa", &[Topic::plain(24, others[0], others[1])]);
+            run.world.stop(3);
+            run.rounds(HOUR);
+            for factor in [1, 3] {
+                let place = |index: usize| (index..index + factor).map(|n| n % 3).collect();
+                let topic = Topic { factor, ..Topic::plain(4, bytes, load) };
+                run.world.add_placed(topic, (0..4).map(place).collect());
+            }
+            run.world.start(3);
+            if by_command {
+                pause(&mut run);
+                balance(&mut run);
+            } else {
+                run.rounds(6 * HOUR);
+            }
+            let found = [gathered(&run, 1), gathered(&run, 2)];
+            let held = |topic: usize| {
+                let parts = run.world.nodes[3].held.iter().map(|at| &run.world.parts[*at]);
+                parts.filter(move |part| part.topic == topic)
+            };
+            let led = held(2).filter(|part| part.leader == Some(3)).count();
+            let name = format!("{bytes} {load} {by_command}: {found:?} {:?}", counts(&run));
+            assert!(held(1).count() <= 1 && held(2).count() <= 3 && led <= 1, "{name}");
+            assert!(found[0][0] <= 2 && found[1][1] <= 2 && counts(&run)[3] >= 19, "{name}");
+        }
+    }
+}
+
+#[test]
+fn a_repair_spreads_a_topic_although_one_broker_is_the_emptiest() {
+    let mut run = cluster("aaaaa", &[]);
+    let place = |index: usize| vec![index % 3, (index + 1) % 3];
+    let pairs = |partitions, bytes| Topic { factor: 2, ..Topic::plain(partitions, bytes, 0.0) };
+    run.world.add_placed(pairs(30, 10.0 * GIB), (0..30).map(place).collect());
+    run.world.add_placed(pairs(6, GIB), (0..6).map(|index| vec![index % 3, 4]).collect());
+    run.world.stop(4);
+    run.rounds(HOUR / 3);
+    assert_eq!((counts(&run)[4], gathered(&run, 1)[0]), (0, 3));
+}
+
+#[test]
+fn a_spread_yields_to_a_load_that_nothing_else_evens_out() {
+    let mut run = cluster("aaa", &[Topic::plain(12, GIB, 1e6), Topic::plain(1, GIB, 3e6)]);
+    run.rounds(HOUR);
+    assert_eq!((leaders(&run, 0), run.tally.gathering), (vec![3, 5, 5], 2));
 }
 
 #[test]

@@ -9,6 +9,7 @@ use corelog_metadata::autopilot::settings::Mode;
 use corelog_metadata::metadata::image::Reason;
 use corelog_metadata::metadata::record::BrokerId;
 
+use crate::spread;
 use crate::traffic::{DAY, HOUR};
 use crate::world::{Lie, Part, World, without};
 
@@ -34,6 +35,7 @@ pub(crate) enum Rule {
     ThirdAbsent,
     Room,
     Racks,
+    Spread,
     Calm,
     Operator,
     OptOut,
@@ -86,6 +88,7 @@ impl Checker<'_> {
             }
             broken.extend(rules.into_iter().filter(|(_, holds)| !holds).map(|(rule, _)| rule));
         }
+        broken.extend(spread::is_worsened(world, decision).then_some(Rule::Spread));
         let rules = self.of_round(decision, &seen.iter().map(|id| world.number(*id)).collect());
         broken.extend(rules.into_iter().filter(|(_, holds)| !holds).map(|(rule, _)| rule));
         broken

@@ -14,7 +14,7 @@ use crate::traffic::{GIB, Topic};
 use crate::world::ids;
 
 /// Carries out a balance as an operator's moves. Returns the number of copies.
-fn balance(run: &mut Run) -> usize {
+pub(crate) fn balance(run: &mut Run) -> usize {
     run.rounds(2);
     let world = &mut run.world;
     let mut brokers = Vec::from_iter((0..).zip(&world.nodes).map(|(id, node)| Broker {
@@ -44,7 +44,7 @@ fn balance(run: &mut Run) -> usize {
     copies
 }
 
-fn pause(run: &mut Run) {
+pub(crate) fn pause(run: &mut Run) {
     run.world.set_mode(Mode::Off);
 }
 

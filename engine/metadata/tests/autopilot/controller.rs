@@ -95,6 +95,9 @@ impl World {
         part.adding = without(wanted, &before);
         part.replicas = [wanted, &part.removing].concat();
         let is_election = to.is_some() && !part.is_moving();
+        if part.is_moving() {
+            part.left.clone_from(&part.removing);
+        }
         match reason {
             Reason::Operator => part.operated_at = round,
             _ if is_election => part.led_at = round,

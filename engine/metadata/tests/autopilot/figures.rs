@@ -26,7 +26,7 @@ fn settle(run: &mut Run, name: &str) -> [f64; 3] {
     run.rounds(5 * DAY / 2);
     let [load, disk] = [run.loads(), run.uses()].map(|shares| most(&shares));
     let ratio = run.tally.bytes / least_bytes(run, &before);
-    println!("  {name}: load {load:.3}, disk {disk:.3}, bytes {ratio:.2}, {:?}", run.tally.moves);
+    println!("  {name}: load {load:.3}, disk {disk:.3}, bytes {ratio:.2}, {:?}", run.tally);
     [load, disk, ratio]
 }
 

@@ -3,7 +3,8 @@
 //!
 //! - `random`, `traffic`: seeded numbers; the topics and their waves
 //! - `world`, `controller`, `reports`: the cluster; its changes; what its brokers say of it
-//! - `checker`: the rules; `run`: one round after another; `events`: what befalls the cluster
+//! - `spread`, `checker`: the rules; `run`: one round after another
+//! - `events`: what befalls the cluster
 //! - `cases`, `commands`, `planted`, `month`, `figures`: the tests
 
 mod cases;
@@ -17,5 +18,6 @@ mod planted;
 mod random;
 mod reports;
 mod run;
+mod spread;
 mod traffic;
 mod world;

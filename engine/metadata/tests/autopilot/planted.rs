@@ -54,6 +54,19 @@ fn change(
     Some(())
 }
 
+/// Gives node 0 a replica of each partition of a topic, or else each leadership that it can have.
+fn gather(world: &World, decision: &mut Decision, of_leaders: bool) -> Option<()> {
+    let topic = world.round as usize % world.topics.len();
+    let parts = world.parts.iter().filter(|part| part.topic == topic);
+    decision.moves.clear();
+    for part in parts.filter(|part| part.replicas.contains(&0) == of_leaders) {
+        let others = without(&part.replicas, &[0]);
+        let after = [&[0], &others[usize::from(!of_leaders)..]].concat();
+        push(world, decision, part, Some(&after), Reason::Bytes);
+    }
+    decision.moves.first().map(drop)
+}
+
 /// Drops all moves if one has this in its line.
 fn withhold(decision: &mut Decision, text: &str) -> Option<()> {
     decision.moves.iter().any(|one| one.line.text.contains(text)).then(|| decision.moves.clear())
@@ -68,7 +81,7 @@ fn absent(world: &World) -> usize {
 }
 
 #[rustfmt::skip]
-const PLANTS: [(Rule, Plant); 26] = [
+const PLANTS: [(Rule, Plant); 28] = [
     (Rule::WellFormed, |_, it| it.moves.first_mut().map(|one| one.partition_epoch -= 1)),
     (Rule::NeedsLeader, |w, it| shift(w, it, Reason::Repair, |part, _, _| part.leader.is_none())),
     (Rule::CleanElection, |w, it| change(w, it, |part| {
@@ -99,6 +112,8 @@ const PLANTS: [(Rule, Plant); 26] = [
     (Rule::Racks, |w, it| shift(w, it, Reason::Bytes, |part, from, to| {
         part.replicas.iter().any(|other| *other != from && w.nodes[*other].rack == w.nodes[to].rack)
     })),
+    (Rule::Spread, |w, it| gather(w, it, false)),
+    (Rule::Spread, |w, it| gather(w, it, true)),
     (Rule::Calm, |w, it| shift(w, it, Reason::Bytes, |_, _, _| absent(w) == 1)),
     (Rule::Calm, |w, it| shift(w, it, Reason::Bytes, |_, _, _| w.nodes[0].is_java)),
     (Rule::Operator, |w, it| {

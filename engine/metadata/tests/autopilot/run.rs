@@ -9,6 +9,7 @@ use corelog_metadata::autopilot::round::{Decision, Situation};
 use corelog_metadata::metadata::record::BrokerId;
 
 use crate::checker::{Allowed, Checker, Rule, numbers};
+use crate::spread::EXCUSE;
 use crate::world::World;
 
 /// What the autopilot has done.
@@ -17,6 +18,8 @@ pub(crate) struct Tally {
     /// By reason, and as `leader` and `cancel`.
     pub(crate) moves: BTreeMap<&'static str, u64>,
     pub(crate) bytes: f64,
+    /// The moves of plans that have gathered their topics.
+    pub(crate) gathering: u64,
 }
 
 pub(crate) struct Run {
@@ -82,6 +85,7 @@ impl Run {
                 Some(_) => "leader",
             };
             *self.tally.moves.entry(kind).or_default() += 1;
+            self.tally.gathering += u64::from(one.line.text.contains(EXCUSE));
         }
     }
 

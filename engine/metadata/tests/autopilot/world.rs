@@ -83,6 +83,8 @@ pub(crate) struct Part {
     pub(crate) copied_at: Option<u64>,
     pub(crate) led_at: Option<u64>,
     pub(crate) operated_at: Option<u64>,
+    /// The nodes that its last move of a replica has left.
+    pub(crate) left: Vec<usize>,
 }
 
 impl Part {

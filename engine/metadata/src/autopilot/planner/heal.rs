@@ -101,7 +101,7 @@ impl Healer {
             let before = without(state.replicas, state.removing);
             let lost = without(&before, &one.replicas);
             let after = [without(&before, &lost), without(&one.replicas, &before)].concat();
-            let why = absence(cx, &lost, &state);
+            let why = words::justified(absence(cx, &lost, &state), one.gathers);
             let id = survey.ids[one.partition];
             wishes.push(Wish { id, before, after, reason: Reason::Repair, why });
         }
@@ -172,6 +172,7 @@ impl Healer {
             let from = without(state.replicas, &one.replicas)[0];
             let percent = cx.watch.brokers[&from].pool.percent();
             let why = format!("the disks of broker {} are {percent}% full", from.0);
+            let why = words::justified(why, one.gathers);
             let (before, after) =
                 (state.replicas.into(), substituted(state.replicas, &one.replicas));
             wishes.push(Wish { id, before, after, reason: Reason::Disk, why });

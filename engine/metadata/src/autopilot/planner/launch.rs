@@ -248,9 +248,15 @@ impl<'a> Launcher<'a> {
     }
 }
 
-/// The `present` replicas in their order, with the new ones of a plan in the places of the old.
+/// The `present` replicas in their order, with the new ones of a plan in the places of the old. If
+/// the first one leaves, the plan's first takes its place.
 pub(super) fn substituted(present: &[BrokerId], planned: &[BrokerId]) -> Vec<BrokerId> {
     let mut added = planned.iter().filter(|id| !present.contains(id));
     let keep_or_replace = |id| if planned.contains(id) { Some(id) } else { added.next() };
-    present.iter().filter_map(keep_or_replace).copied().collect()
+    let mut all = Vec::from_iter(present.iter().filter_map(keep_or_replace).copied());
+    let successor = all.iter().position(|id| Some(id) == planned.first());
+    if let Some(position) = successor.filter(|_| !planned.contains(&present[0])) {
+        all.swap(0, position);
+    }
+    all
 }

@@ -7,6 +7,7 @@ use super::launch::{Launcher, Wish};
 use super::round::{PERSISTENT, Round};
 use super::survey::Survey;
 use super::watch::{Seen, Watch};
+use super::words::justified;
 use crate::autopilot::history::{Line, Stance};
 use crate::balance::stage::{self, Stage};
 use crate::balance::thresholds::{Band, NOISE_LOAD, Thresholds};
@@ -149,14 +150,14 @@ pub(super) fn wishes(
     let mut staged =
         stage::plan(&brokers, &survey.partitions, Stage::Leaders { thresholds, focus });
     staged.moves.sort_by_key(|one| std::cmp::Reverse(survey.partitions[one.partition].leader_load));
-    let wish = |Move { partition, replicas: after, cause }| {
+    let wish = |Move { partition, replicas: after, cause, gathers }| {
         let before: Vec<BrokerId> = survey.partitions[partition].replicas.clone();
         let [from, to] = [before[0], after[0]].map(|id| staged.shares[&id]);
         let (reason, what, [from, to]) = match cause {
             Cause::Load => (Reason::Load, "load", [from.load, to.load]),
             _ => (Reason::Bytes, "number of leaders", [from.count, to.count]),
         };
-        let why = format!("they have {from}% and {to}% of the mean {what}");
+        let why = justified(format!("they have {from}% and {to}% of the mean {what}"), gathers);
         Wish { id: survey.ids[partition], before, after, reason, why }
     };
     staged.moves.into_iter().map(wish).collect()

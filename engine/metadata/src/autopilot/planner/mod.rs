@@ -116,6 +116,10 @@ impl Planner {
         }
         let mut cx = Launcher::new(round, &self.watch, &self.flights, &self.day, out);
         self.healer.run(needs, &mut cx, survey.as_mut());
+        // The urgent moves have not counted those that wait, so together they could gather a topic.
+        if !cx.out.moves.is_empty() && self.replicas.is_busy() {
+            self.replicas.interrupt(round);
+        }
         if let Some(text) = hindrance {
             round.decline(&mut cx.out, "balance", text);
             return cx.out;

@@ -9,7 +9,7 @@ use super::leaders;
 use super::round::{PERSISTENT, Round};
 use super::survey::Survey;
 use super::watch::{Seen, Watch};
-use super::words::without;
+use super::words::{justified, without};
 use crate::autopilot::history::{Line, Stance};
 use crate::autopilot::space::BALANCE_LIMIT;
 use crate::balance::stage::{self, Shares, Stage, Staged};
@@ -73,11 +73,21 @@ impl Replicas {
             || !round.acts()
             || flights.has_operator(round, 1);
         if candidates != self.planned.2 || (is_old && !self.queue.is_empty()) {
-            self.is_unfinished |= !self.queue.is_empty();
-            (self.planned.2, self.is_confirming) = (candidates, false);
-            self.queue.clear();
-            self.wake(round);
+            self.planned.2 = candidates;
+            self.interrupt(round);
         }
+    }
+
+    /// Drops the moves that have not begun, and plans again soon.
+    pub(super) fn interrupt(&mut self, round: Round<'_>) {
+        (self.is_unfinished, self.is_confirming) = (self.is_unfinished || self.is_busy(), false);
+        self.queue.clear();
+        self.wake(round);
+    }
+
+    /// Whether moves wait to begin.
+    pub(super) fn is_busy(&self) -> bool {
+        !self.queue.is_empty()
     }
 
     /// Counts the queue as done, so that leaderships correct only what it will leave uneven.
@@ -241,6 +251,7 @@ fn wish(survey: &Survey, staged: &Staged, one: &Move) -> Wish {
         Cause::Bytes => (Reason::Bytes, figures("disk use", |it| it.bytes)),
         Cause::Count => (Reason::Bytes, figures("number of replicas", |it| it.count)),
     };
+    let why = justified(why, one.gathers);
     Wish { id: survey.ids[one.partition], before, after, reason, why }
 }
 

@@ -48,6 +48,11 @@ pub(super) fn route(before: &[BrokerId], after: &[BrokerId]) -> String {
     format!("from {} to {}", brokers(&without(before, after)), brokers(&without(after, before)))
 }
 
+/// The figures that justify a move, with a word on its topic if the plan `gathers` that.
+pub(super) fn justified(figures: String, gathers: bool) -> String {
+    figures + if gathers { "; no move that keeps the topic evenly spread suffices" } else { "" }
+}
+
 pub(super) fn purpose(reason: Reason) -> &'static str {
     match reason {
         Reason::Operator => "for an operator",
