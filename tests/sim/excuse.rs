@@ -145,15 +145,11 @@ excuses! {
     /// Under `delete.retention.ms=0`, compaction overtakes a mirror's scan or removes the seal's
     /// markers unread.
     PurgedAtOnce = [0.3, 3.5, 0.0],
-    /// A tiered log reports the start offset 0 until it has read its manifest.
-    UnknownLogStart = [0.7, 0.0, 0.0],
     /// A leader appends below the store's end, after a rollback of the only copy or while tiering
     /// was off.
     UnheldLeader = [0.2, 1.5, 0.0],
     /// Uploaded records count as deletable in a topic whose tiering may be turned off.
     MayTurnTieringOff = [23.0, 27.0, 0.0],
-    /// With uploads disabled, the store does not reach a follower's local start.
-    NoUploads = [0.2, 0.2, 0.0],
     /// A quorum is recovered from a survivor, which may lack acknowledged changes.
     LostMajority = [0.0, 0.0, 8.0],
     /// A second quorum is seeded, or a node logs an error, after a wipe while forming or a lost

@@ -242,8 +242,7 @@ impl Model {
                 let expires = self.lets_go(part.partition);
                 let may_start = if expires { i64::MAX } else { may_start };
                 let outside = part.offset.0 > high || part.offset.0 < start.0;
-                let starts = (known.start..=may_start).contains(&start.0)
-                    || Excuse::UnknownLogStart.covers(start.0 == 0 && self.has_tiers);
+                let starts = (known.start..=may_start).contains(&start.0);
                 (outside || newer) && starts && end.0 >= high
             }
             ReadError::FencedEpoch => part.epoch.is_some_and(|epoch| epoch < current),

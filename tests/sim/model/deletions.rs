@@ -57,8 +57,7 @@ impl Model {
     /// Somebody is told where a log starts; `known` is what was known when it was asked.
     pub(super) fn starts(&mut self, partition: TopicPartition, known: i64, start: i64) -> Check {
         let log = self.logs.entry(partition).or_default();
-        // A log reports 0 from when tiering is turned on until it has read its remote manifest.
-        if start < known && !Excuse::UnknownLogStart.covers(start == 0 && self.has_tiers) {
+        if start < known {
             return Err(format!("{partition:?} starts at {start}, not {known}"));
         }
         if start > log.may_start {
@@ -104,7 +103,6 @@ impl Model {
             }
             Err(ReadError::Offline) => self.excuses.offline(partition) || gone,
             Err(ReadError::Moved) => self.may_be_missed(partition, known),
-            Err(ReadError::OffsetNotAvailable) => self.has_tiers,
             Err(_) => false,
         };
         let log = self.logs.entry(partition).or_default();

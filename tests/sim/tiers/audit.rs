@@ -366,12 +366,7 @@ fn lag((log, role): (&Log, Role), history: &History, has_backups: bool) -> Optio
     let is_tiered = is_set(configs, ENABLE);
     let listing = history.listing.as_ref().filter(|one| one.is_tiered() == is_tiered);
     let listed = listing.map_or(start..start, |one| one.manifest.log.start..one.manifest.log.end);
-    // Without uploads, the store may never reach a follower's local start.
-    let is_beyond = is_set(configs, COPY_DISABLE)
-        && matches!(role, Role::Follower { .. })
-        && log.known_start().is_none();
-    let is_missing = start < local && (!is_tiered || listed.start > start || listed.end < local);
-    if is_missing && !Excuse::NoUploads.covers(is_beyond) {
+    if start < local && (!is_tiered || listed.start > start || listed.end < local) {
         return Some(format!("{start}..{local} is not local, and {listed:?} is listed"));
     }
     // A transaction that stays open holds back the uploads.

@@ -274,7 +274,7 @@ impl Boot {
             Phase::Replaying(mut logs, mut settle) => match logs.step(answers, &mut self.report) {
                 Progress::More(wanted) => (Phase::Replaying(logs, settle), wanted),
                 Progress::Over(logs) => {
-                    settle.take(logs);
+                    settle.take(logs, self.plan.limits.remote.is_some());
                     (self.start_settling(settle), Vec::new())
                 }
             },

@@ -31,6 +31,7 @@ use crate::placement::Placement;
 use crate::position::LogVersion;
 use crate::settings::log::MetadataLimits;
 use crate::tiered::grace::Grace;
+use crate::tiered::has_remote_log;
 
 #[derive(Debug)]
 enum Stage {
@@ -145,10 +146,10 @@ impl Settle {
     }
 
     /// Takes in replayed partitions.
-    pub(super) fn take(&mut self, logs: Vec<Replayed>) {
+    pub(super) fn take(&mut self, logs: Vec<Replayed>, has_store: bool) {
         for Replayed { partition, state, leftovers } in logs {
             self.leftovers.extend(leftovers);
-            let recovered = match state {
+            let mut recovered = match state {
                 LogState::Online(mut image) => {
                     let end = image.end.offset;
                     let written = image.segments.iter_mut().filter(|segment| segment.base < end);
@@ -162,6 +163,9 @@ impl Settle {
                     Recovered::Offline(why, before)
                 }
             };
+            if let Recovered::Online(log) | Recovered::Offline(_, Some(log)) = &mut recovered {
+                log.settle_start(has_remote_log(&self.image, partition.topic), has_store);
+            }
             self.logs.insert(partition, recovered);
         }
     }

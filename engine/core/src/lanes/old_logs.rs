@@ -165,9 +165,9 @@ impl OldLogs {
         };
         // A log that has restarted from the store has the epochs of records that it has never seen.
         let unverified = log.log_start().max(progress.covered)..log.local_start();
-        progress.awaits_store = !unverified.is_empty() || log.known_start().is_none();
+        progress.awaits_store = !unverified.is_empty() || log.lacks_epochs();
         if progress.awaits_store {
-            let is_due = log.known_start().is_some() && progress.retry <= cx.now.instant;
+            let is_due = !log.lacks_epochs() && progress.retry <= cx.now.instant;
             if is_due && !std::mem::replace(&mut progress.is_inquiring, true) {
                 self.inquiries.start(partition, Inquiry::new(partition, unverified, None), cx);
             }

@@ -380,7 +380,8 @@ impl Log {
     /// This log without a record, and with the next one at this offset.
     #[must_use]
     pub fn starting_at(&self, offset: Offset) -> LogImage {
-        LogImage { log_start: offset, ..self.next_life(Vec::new(), offset) }
+        let tiered_start = self.tiered_start.and(Some(offset));
+        LogImage { log_start: offset, tiered_start, ..self.next_life(Vec::new(), offset) }
     }
 
     /// The next version of this log, with an active segment in a file that none had before.
@@ -645,7 +646,7 @@ mod tests {
             assert_eq!(stored.log.last_stable().offset, Offset(stable));
         }
         assert_eq!(stored.log.aborted(Offset(3), Offset(6)), [(PRODUCER, Offset(2))]);
-        stored.log.raise_start(Offset(2));
+        stored.log.delete_before(Offset(2));
         assert!(stored.log.has_next_start(), "only the tiered start moves");
     }
 

@@ -50,7 +50,7 @@ impl Log {
 
     /// Completes a log that was created from the image of a [`SettledLog`].
     pub fn resume(&mut self, unrecorded: Unrecorded) {
-        self.delete_before(unrecorded.log_start);
+        self.next_start.wanted = unrecorded.log_start;
         self.next_start.tiered = unrecorded.tiered_start;
         self.cleaning.last = unrecorded.generation;
         *self.producers.awaited_mut() = unrecorded.awaited;

@@ -63,8 +63,7 @@ impl Log {
             return vec![Record::Lost(self.partition)];
         }
         let mut update = update;
-        if self.next_start.has_earlier_epochs {
-            self.next_start.has_earlier_epochs = self.tiered_start.is_none();
+        if std::mem::take(&mut self.next_start.has_earlier_epochs) {
             update = ManifestUpdate::Whole;
         }
         if self.recorded.entry == ManifestEntry::Missing || self.cleaning.has_news() {
@@ -89,7 +88,7 @@ impl Log {
         records
             .extend(committed.is_known().then_some(Record::Committed(self.partition, committed)));
         records.extend(purged(self.partition, self.cleaning.purged));
-        records.extend(self.next_start());
+        records.extend(self.next_start(update == ManifestUpdate::Whole));
         records
     }
 
@@ -113,10 +112,7 @@ impl Log {
         let told_until = since.map_or(Offset::ZERO, |since| since.boundary.offset);
         let epochs = match since {
             Some(_) => self.epochs.between(told_until, sync.boundary.offset),
-            None => {
-                let from = self.tiered_start.unwrap_or(self.watermarks.log_start());
-                self.epochs.stored(from, sync.boundary.offset)
-            }
+            None => self.epochs.stored(self.log_start(), sync.boundary.offset),
         };
         Some(Record::Synced(Synced {
             partition: self.partition,

@@ -125,9 +125,10 @@ pub(crate) use window_check::WindowCheck;
 pub struct LogImage {
     /// Which life of the log this is.
     pub version: LogVersion,
-    /// The first offset that can be read.
+    /// The local start.
     pub log_start: Offset,
-    /// See [`Log::tiered_start`].
+    /// The log start offset; `None` means the local start. A broker with a store records it for
+    /// every log, so that turning tiering on changes nothing on disk.
     pub tiered_start: Option<Offset>,
     /// Records before this offset have been cleaned.
     pub cleaned: Offset,

@@ -116,7 +116,8 @@ impl Log {
     /// Where a reader's records part from the log's, if they do (Kafka's `Partition.readRecords`).
     pub(super) fn divergence(&self, want: Want) -> Result<Option<EpochEnd>, ReadError> {
         let Some(last) = want.last_epoch else { return Ok(None) };
-        if want.offset < self.tiered_start.unwrap_or(self.watermarks.log_start()) {
+        let from = if self.lacks_epochs() { self.local_start() } else { self.log_start() };
+        if want.offset < from {
             return Err(self.refusal(want.offset));
         }
         let end = self.end_of_epoch(last).ok_or_else(|| self.out_of_range())?;

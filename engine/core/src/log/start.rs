@@ -10,7 +10,7 @@ use crate::manifest::record::Record;
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct NextStart {
     /// Where the log is to start.
-    wanted: Offset,
+    pub(super) wanted: Offset,
     /// Where a manifest record that may not be durable yet says that it does.
     told: Offset,
     /// The same two for the tiered start.
@@ -18,21 +18,24 @@ pub(super) struct NextStart {
     told_tiered: Option<Offset>,
     /// Whether the log has epochs that precede those in the manifest.
     pub(super) has_earlier_epochs: bool,
-    /// While the tiered start is unknown: the leader's log start, and the store's.
-    pub(super) of_leader: Offset,
-    pub(super) of_store: Offset,
 }
 
 impl Log {
-    /// Has the log start at `offset`, unless it starts there or later. The manifest says so as soon
-    /// as the log is durable up to there.
+    /// Deletes the records below an offset from both tiers. The manifest says so as soon as the log
+    /// is durable up to there.
     pub fn delete_before(&mut self, offset: Offset) {
+        self.next_start.tiered = self.pending_tiered_start().map(|start| start.max(offset));
         self.next_start.wanted = self.next_start.wanted.max(offset);
     }
 
-    /// The log start offset once the pending deletions are recorded.
+    /// The local start once the pending deletions are recorded.
     pub(super) fn pending_start(&self) -> Offset {
         self.next_start.wanted.max(self.watermarks.log_start())
+    }
+
+    /// The same for [`LogImage::tiered_start`].
+    pub(super) fn pending_tiered_start(&self) -> Option<Offset> {
+        self.tiered_start.max(self.next_start.tiered)
     }
 
     /// Nothing more of the log is deleted, but for what the manifest is being told of.
@@ -55,14 +58,15 @@ impl Log {
     }
 
     /// What the manifest is told of it.
-    pub(super) fn next_start(&mut self) -> impl Iterator<Item = Record> + use<> {
+    pub(super) fn next_start(&mut self, is_whole: bool) -> impl Iterator<Item = Record> + use<> {
         let news = self.has_next_start();
         self.next_start.told = if news { self.next_start.wanted } else { Offset::ZERO };
         let (partition, offset) = (self.partition, self.next_start.told);
         self.next_start.told_tiered =
             self.tiered_start.max(self.next_start.tiered.filter(|_| news));
         // The tiered start comes first: it keeps the epochs below the local start.
-        let tiered = self.next_start.told_tiered.map(|start| Record::Tiered(partition, start));
+        let tiered = self.next_start.told_tiered.filter(|_| news || is_whole);
+        let tiered = tiered.map(|start| Record::Tiered(partition, start));
         tiered.into_iter().chain(news.then_some(Record::LogStart { partition, offset }))
     }
 
@@ -76,8 +80,7 @@ impl Log {
             self.check(tiered <= Some(told), || format!("tiered start {tiered:?} is above {told}"));
             self.watermarks.set_log_start(told);
             self.tiered_start = tiered;
-            let epochs_from = self.epochs_from();
-            self.epochs.trim_before(epochs_from);
+            self.epochs.trim_before(self.log_start());
             self.aborted.trim_before(told);
         }
         moves
@@ -106,6 +109,15 @@ impl LogImage {
     /// The offset at which the epoch table begins.
     pub(crate) fn epochs_from(&self) -> Offset {
         self.tiered_start.unwrap_or(self.log_start)
+    }
+
+    /// Gives a recovered log its start. A tiered log without one has been rescanned, or an earlier
+    /// release had yet to learn it. It starts at 0 until the store or its leader raise that.
+    pub(crate) fn settle_start(&mut self, is_tiered: bool, has_store: bool) {
+        self.epochs.trim_before(self.epochs_from());
+        let start =
+            self.tiered_start.unwrap_or(if is_tiered { Offset::ZERO } else { self.log_start });
+        self.tiered_start = (has_store || is_tiered || start < self.log_start).then_some(start);
     }
 
     /// The name of an empty file that repeats the log start offset, for a recovery without a

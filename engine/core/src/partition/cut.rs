@@ -96,7 +96,7 @@ impl Partitions {
                     self.keeping.insert(id, slot);
                     return cx.file(id, FileAction::Quarantine(change));
                 }
-                self.begin_anew(slot, log.dropped(next), None, cx);
+                self.begin_anew(slot, log.starting_at(next), None, cx);
             }
             DeletedRange::From(offset) => {
                 cut.search = Some(CutSearch::new(offset));

@@ -97,11 +97,7 @@ impl Partitions {
         if before < Offset::ZERO || before > high {
             return Err(ReadError::OutOfRange { start, end: high });
         }
-        if before < log.local_start() && log.known_start().is_none() {
-            return Err(ReadError::OffsetNotAvailable);
-        }
         if before > start {
-            self.storage.any_log_mut(slot).raise_start(before);
             self.storage.delete_before(slot, before);
         }
         let partition = self.all.entry(slot).or_default();
@@ -151,7 +147,6 @@ impl Partitions {
         let Ok(log) = self.storage.log(slot) else { return };
         let start = start.min(log.high_watermark_offset());
         if start > log.log_start() {
-            self.storage.any_log_mut(slot).raise_start(start);
             self.storage.delete_before(slot, start);
         }
     }

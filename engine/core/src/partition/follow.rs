@@ -48,7 +48,7 @@ impl Partitions {
         let is_quiet =
             waiting.parked.is_empty() && waiting.cuts.is_empty() && self.storage.is_open(slot);
         Some(FollowerLog {
-            start: log.reported_start(),
+            start: log.log_start(),
             local_start: watermarks.log_start(),
             high_watermark: log.high_watermark_offset(),
             end,

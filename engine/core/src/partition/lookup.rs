@@ -47,7 +47,8 @@ impl Partitions {
         let (layout, searched) = (log.layout(), Offset::ZERO);
         let tier = || self.remote_reads()?.tier(lookup.partition);
         let found = match lookup.target {
-            Target::Earliest => Ok(at(log.known_start().ok_or(ReadError::OffsetNotAvailable)?)),
+            Target::Earliest if log.lacks_epochs() => return Err(ReadError::OffsetNotAvailable),
+            Target::Earliest => Ok(at(log.log_start())),
             Target::EarliestLocal => Ok(at(log.local_start())),
             Target::Latest if is_consumer && log.is_behind_epoch_start() => {
                 return Err(ReadError::OffsetNotAvailable);

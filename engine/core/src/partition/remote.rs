@@ -221,8 +221,8 @@ impl Partitions {
     /// Searches the offsets below the local start. Without a match, the local search follows.
     pub(super) fn search_remote(&mut self, mut search: Search, cx: &mut Context<'_>) {
         let log = self.storage.log(search.slot).expect("the search has just seen its log");
-        let (partition, key) = (log.partition(), search.key());
-        let (Some(start), Some(remote)) = (log.known_start(), &mut self.remote) else {
+        let (partition, key, start) = (log.partition(), search.key(), log.log_start());
+        let Some(remote) = self.remote.as_mut().filter(|_| !log.lacks_epochs()) else {
             return self.search_done(search, Err(ReadError::Remote), cx);
         };
         let (goal, from) = match search.goal {
@@ -255,7 +255,7 @@ impl Partitions {
             return;
         };
         let required = match self.online_log(partition) {
-            Ok(log) => log.known_start().unwrap_or(log.local_start())..log.local_start(),
+            Ok(log) => log.log_start()..log.local_start(),
             Err(error) => return self.end_remote(key, Err(error), cx),
         };
         let Remote { reads, tasks, pending, jobs, crowded, .. } = self.remote_mut();

@@ -160,10 +160,7 @@ impl Partitions {
         let is_held =
             admitted.charge == Charge::OutOfSync && !replication.throttle_read(slot, want, cx);
         // Without its earlier epochs, the log cannot confirm the records below its local start.
-        if fetch.offset == log.local_start()
-            && log.known_start().is_none()
-            && !leader.is_in_isr(fetch.id)
-        {
+        if fetch.offset == log.local_start() && log.lacks_epochs() && !leader.is_in_isr(fetch.id) {
             return Err(ReadError::OffsetNotAvailable);
         }
         let moved =

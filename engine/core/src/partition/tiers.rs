@@ -1,7 +1,7 @@
 //! The changes that tiered storage makes to a partition's log. No start passes the high watermark.
 //! A log that is being truncated or moved ignores a new start, so the caller repeats it.
 
-use crate::id::{CallId, LeaderEpoch, Now, Offset, TopicPartition};
+use crate::id::{CallId, Now, Offset, TopicPartition};
 use crate::io::context::Context;
 use crate::io::message::OwnerCall;
 use crate::io::request::DeletedRange;
@@ -9,27 +9,18 @@ use crate::limits::HIGHEST_END;
 use crate::log::{Log, ReadError, RestartState};
 use crate::partition::Partitions;
 use crate::partition::delete::DeleteCall;
+use crate::remote::manifest::RemoteLog;
 use crate::storage::LogSlot;
 
 impl Partitions {
-    /// See [`Log::set_tiered_start`].
-    pub(crate) fn set_tiered_start(
-        &mut self,
-        slot: LogSlot,
-        start: Offset,
-        epochs: &[(LeaderEpoch, Offset)],
-    ) {
-        self.change_start(slot, |log, high| log.set_tiered_start(start.min(high), epochs));
-    }
-
-    /// See [`Log::raise_start`].
+    /// See [`Log::delete_before`].
     pub(crate) fn raise_start(&mut self, slot: LogSlot, offset: Offset) {
-        self.change_start(slot, |log, high| log.raise_start(offset.min(high)));
+        self.change_start(slot, |log, high| log.delete_before(offset.min(high)));
     }
 
-    /// See [`Log::note_stored_start`].
-    pub(crate) fn note_stored_start(&mut self, slot: LogSlot, start: Offset) {
-        self.change_start(slot, |log, _| log.note_stored_start(start));
+    /// See [`Log::add_earlier_epochs`].
+    pub(crate) fn add_earlier_epochs(&mut self, slot: LogSlot, remote: &RemoteLog) {
+        self.change_start(slot, |log, _| log.add_earlier_epochs(remote.start, &remote.epochs));
     }
 
     /// See [`Log::delete_local`].

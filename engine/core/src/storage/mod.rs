@@ -81,7 +81,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::autopilot::gauge::Gauge;
-use crate::id::{DirectoryIndex, EffectId, Instant, ShardId, Ticket};
+use crate::id::{DirectoryIndex, EffectId, Instant, ShardId, Ticket, TopicPartition};
 use crate::io::context::Context;
 use crate::io::event::{Adopted, Failure, Health, Outcome};
 use crate::io::message::{CallPart, METADATA_SHARD};
@@ -302,7 +302,10 @@ impl Storage {
 
     /// Keeps one more log.
     fn insert(&mut self, adopted: Adopted) -> LogSlot {
-        let Adopted { partition, log, config, epoch, health, entry } = adopted;
+        let Adopted { partition, mut log, config, epoch, health, entry } = adopted;
+        if self.limits.remote.is_some() && partition != TopicPartition::METADATA {
+            log.tiered_start.get_or_insert(log.log_start);
+        }
         if let Some(sent) = self.transfers.supersede(partition) {
             self.take_log(sent);
         }

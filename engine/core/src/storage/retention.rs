@@ -12,6 +12,7 @@ use crate::steady_time::SteadyTime;
 use crate::storage::late::OpenTransactions;
 use crate::storage::retention_report::RetentionReport;
 use crate::storage::{LogSlot, Storage, Stored};
+use crate::tiered;
 
 /// Logs that are asked in one step.
 const LOGS: usize = if cfg!(test) { 2 } else { 1_000 };
@@ -77,7 +78,7 @@ impl Storage {
             && self.is_working()
             && !cx.is_fenced
             && let Some(start) =
-                self.logs.get_mut(&slot).and_then(|stored| expire_log(stored, time))
+                self.logs.get_mut(&slot).and_then(|stored| expire_log(stored, time, cx))
         {
             self.delete_expired((slot, start), time, cx);
         }
@@ -113,7 +114,7 @@ impl Storage {
             // As in Kafka, nothing is deleted of what is being compacted.
             match self.cleaner.is_at(*slot) {
                 true => self.expiry.skipped = Some(*slot),
-                false => expired.extend(expire_log(stored, time).map(|start| (*slot, start))),
+                false => expired.extend(expire_log(stored, time, cx).map(|start| (*slot, start))),
             }
         }
         late.into_iter().for_each(|notice| cx.notice(notice));
@@ -136,11 +137,24 @@ impl Storage {
         }
         // An active segment may have been closed.
         self.has_more(slot, cx.now);
-        self.any_log_mut(slot).raise_start(start);
         self.delete_before(slot, start);
     }
 }
 
-fn expire_log(stored: &mut Stored, time: AgingTime) -> Option<Offset> {
-    (stored.health == Health::Online && stored.is_open()).then(|| stored.log.expire(time))?
+/// In a cluster with a store only leaders apply retention. A follower's own settings could take its
+/// start beyond the leader's, and its election would then delete those records from the store too.
+fn expire_log(stored: &mut Stored, time: AgingTime, cx: &Context<'_>) -> Option<Offset> {
+    if stored.health != Health::Online || !stored.is_open() {
+        return None;
+    }
+    let (placement, log) = (&cx.placement, &mut stored.log);
+    let state = placement.image().partition(log.partition());
+    let follows =
+        placement.is_clustered() && state.is_some_and(|it| it.leader != placement.broker());
+    let is_empty = log.log_start() == log.watermarks().end().offset;
+    if follows && !is_empty && tiered::owner(placement.image()).is_some() {
+        log.forget_deleted_transactions();
+        return None;
+    }
+    log.expire(time)
 }

@@ -25,10 +25,6 @@ enum State {
     Unknown,
     /// There is no manifest, and this log cannot tell whether there was one.
     Listing,
-    /// There is no manifest, and no upload would replace the objects that a lost one has listed.
-    Probing,
-    /// There are objects from this offset on. Their manifest may have been created meanwhile.
-    Orphaned(Offset),
     Absent,
     Writing(Write),
     Claimed(Version),
@@ -65,8 +61,6 @@ pub(super) struct Writer {
     /// The last one that this leader has written.
     manifest: Option<Arc<RemoteManifest>>,
     next_write: Instant,
-    /// Whether the last listing has found no objects.
-    is_folder_empty: bool,
     /// Whether the present write has failed, and is sent again.
     is_repeating: bool,
 }
@@ -112,32 +106,21 @@ impl Writer {
                     Some((found, version)) => {
                         State::Writing(Write::new(claimed(&found, v)?, Some(version), true, v))
                     }
-                    None if v.is_held() || start::is_unknown(v) => State::Listing,
-                    None if v.policy.is_tiered && !v.policy.uploads => State::Probing,
+                    None if v.is_held() || v.log().lacks_epochs() => State::Listing,
                     None => State::Absent,
                 },
-                State::Probing => {
-                    self.is_folder_empty = first_base(&mut self.receiver, v)?.is_none();
+                State::Listing => {
+                    if let Some(base) = first_base(&mut self.receiver, v)? {
+                        start::check_orphans(base, v)?;
+                    }
                     State::Absent
                 }
-                State::Listing => {
-                    let base = first_base(&mut self.receiver, v)?;
-                    self.is_folder_empty = base.is_none();
-                    base.map_or(State::Absent, State::Orphaned)
-                }
-                State::Orphaned(base) => match read_manifest(&mut self.receiver, v)? {
-                    Some(_) => State::Unknown,
-                    None => start::recall(*base, v).map(|()| State::Absent)?,
-                },
                 State::Absent => {
                     self.manifest = None;
                     start::learn(None, v)?;
                     let has_records = v.log().watermarks().end().offset > Offset::ZERO;
-                    // Followers learn the log start from the manifest, even without uploads.
-                    let tells_start = v.policy.is_tiered && self.is_folder_empty;
-                    let is_needed = (v.policy.uploads || tells_start) && has_records;
                     // A held leader also fences a predecessor that has yet to create the manifest.
-                    if !(v.is_held() || is_needed) {
+                    if !(v.is_held() || v.policy.uploads && has_records) {
                         return Ok(Progress::Absent);
                     }
                     State::Writing(Write::new(first(v), None, true, v))

@@ -104,7 +104,7 @@ pub(crate) fn seal_awaits_store(log: &Log) -> bool {
     let local_start = log.watermarks().log_start();
     let oldest = log.producers().oldest_open();
     !log.config().is_mirrored
-        && log.tiered_start().is_some_and(|start| start < local_start)
+        && log.has_remote()
         && oldest.is_some_and(|(first, open)| first < local_start && open.producer.is_mirrored())
 }
 

@@ -123,7 +123,7 @@ impl Leader {
             });
         }
         troubles.attempt(Duty::Eviction, v, |v| {
-            if self.eviction.is_none() && v.log().tiered_start().is_some() {
+            if self.eviction.is_none() {
                 self.eviction = tiered.zip(due).and_then(|(one, due)| Eviction::new(one, due, v));
             }
             Eviction::poll(&mut self.eviction, v)

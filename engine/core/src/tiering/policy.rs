@@ -29,11 +29,12 @@ impl Policy {
     pub(super) fn of(log: &Log, image: &Image, store: Option<&RemoteLimits>) -> Option<Policy> {
         let (config, backup_ms) =
             (log.config().tiering, store.and_then(|it| it.backup_interval_ms));
-        let was_tiered = config.deletes_on_disable || log.pending_tiered_start().is_some();
+        let topic = image.topic_by_id(log.partition().topic)?;
+        let was_tiered = config.deletes_on_disable || topic.configs.contains_key(tiered::ENABLE);
         if !(log.is_tiered() || backup_ms.is_some() || (was_tiered && store.is_some())) {
             return None;
         }
-        let name = &*image.topic_by_id(log.partition().topic)?.name;
+        let name = &*topic.name;
         let tail_ms = match name {
             TRANSACTION_STATE => return None,
             // Records may name a schema as soon as it is registered.

@@ -71,7 +71,7 @@ impl Replica {
         }
         v.wake_at(self.next_round);
         let local = v.local_start();
-        if v.policy.drops_history && v.log().pending_tiered_start().is_some_and(|at| at < local) {
+        if v.policy.drops_history && v.log().has_remote() {
             v.partitions.raise_start(v.slot, local);
         }
         let has_owner = tiered::owner(v.cx.placement.image()).is_some();

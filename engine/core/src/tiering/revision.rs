@@ -10,7 +10,7 @@ use crate::tiering::visit::{Step, Visit};
 
 /// Whether the objects of a tiered log are a part of that log no more.
 pub(super) fn is_retired(manifest: &RemoteManifest, v: &Visit<'_, '_>) -> bool {
-    let is_local = v.log().pending_tiered_start() >= Some(v.local_start());
+    let is_local = !v.log().has_remote();
     manifest.purpose == Purpose::Tiered
         && !v.policy.is_tiered
         && (v.policy.drops_history || is_local)
@@ -68,7 +68,7 @@ fn begin_tiering(manifest: &mut RemoteManifest, v: &Visit<'_, '_>) {
 /// The start that the manifest should have.
 pub(super) fn due_start(manifest: &RemoteManifest, v: &Visit<'_, '_>) -> Offset {
     match manifest.purpose {
-        Purpose::Tiered => v.log().tiered_start().unwrap_or(manifest.log.start),
+        Purpose::Tiered => v.log().log_start(),
         // The copy may lack the records that have made the pruned ones redundant.
         Purpose::Backup if v.policy.has_positions => manifest.log.start,
         Purpose::Backup => v.local_start(),

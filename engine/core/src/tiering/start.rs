@@ -10,47 +10,37 @@ use crate::tiering::objects::PageReader;
 use crate::tiering::policy;
 use crate::tiering::visit::{Halt, Step, Visit};
 
-/// Gives the log the higher of its own start and the manifest's. Stalls if neither tier has some
-/// later offsets.
+/// Gives the log the higher of its own start and the store's. Stalls if neither tier has some later
+/// offsets, unless those were deleted on purpose.
 pub(super) fn learn(manifest: Option<&RemoteManifest>, v: &mut Visit<'_, '_>) -> Step<()> {
-    let (known, local) = (v.log().pending_tiered_start(), v.local_start());
-    let remote = manifest.filter(|one| one.purpose == Purpose::Tiered).map(|one| &one.log);
-    // Replicas delete on their own while tiering is off, and this one may have been ahead. A known
-    // start below the local one means that the store had the records between.
-    let was_ahead = manifest.is_some_and(|RemoteManifest { log, .. }| {
-        local <= log.dropped_until || (known.is_none() && local <= log.tiered_since)
-    });
-    let start = match remote {
-        Some(remote) if remote.end < local && was_ahead => local,
-        Some(_) if v.policy.drops_history => local,
-        Some(remote) => remote.start,
-        None if known.is_none() && (!v.policy.is_tiered || local == Offset::ZERO) => return Ok(()),
-        None if was_ahead || (manifest.is_some() && !v.policy.is_tiered) => local,
-        None => known.unwrap_or(local),
-    };
-    let start = start.max(known.unwrap_or(start));
-    if known != Some(start) || (start < local && v.log().epochs().at(start).is_none()) {
-        v.partitions.set_tiered_start(v.slot, start, remote.map_or(&[], |remote| &remote.epochs));
+    let tier = manifest.filter(|one| one.purpose == Purpose::Tiered).map(|one| &one.log);
+    if let Some(tier) = tier {
+        v.partitions.raise_start(v.slot, tier.start);
+        v.partitions.add_earlier_epochs(v.slot, tier);
     }
-    let covered = remote.map_or(start, |remote| remote.end.max(start));
-    if covered < local { Err(Halt::Stall(Stall::Uncovered(covered..local))) } else { Ok(()) }
-}
-
-/// Whether only the store can tell the log start.
-pub(super) fn is_unknown(v: &Visit<'_, '_>) -> bool {
-    v.log().pending_tiered_start().or(v.log().known_start()).is_none()
+    let (log, local) = (v.log(), v.local_start());
+    let covered = tier.map_or(Offset::ZERO, |tier| tier.end).max(log.log_start());
+    // A replica may have missed the end of tiering. A rescanned one may never have had a tier.
+    let is_deleted = v.policy.drops_history
+        || manifest.is_some_and(|one| local <= one.log.dropped_until)
+        || (tier.is_none() && log.lacks_epochs());
+    if covered < local && !is_deleted {
+        return Err(Halt::Stall(Stall::Uncovered(covered..local)));
+    } else if covered < local {
+        v.partitions.raise_start(v.slot, local);
+    }
+    Ok(())
 }
 
 /// The store has objects from `base` on, but has lost their manifest, which precedes every upload.
-/// The log then starts there. A held leader stalls, since it cannot tell where they end.
-pub(super) fn recall(base: Offset, v: &mut Visit<'_, '_>) -> Step<()> {
+/// A held leader cannot tell where they end, and a rescanned log may need them.
+pub(super) fn check_orphans(base: Offset, v: &Visit<'_, '_>) -> Step<()> {
+    let (start, local) = (v.log().log_start().max(base), v.local_start());
     if v.is_held() {
         let why = "it is missing, although the partition has objects".to_owned();
         return Err(Halt::Stall(Stall::Object(keys::manifest(v.partition), why)));
     }
-    let start = base.min(v.local_start());
-    v.partitions.set_tiered_start(v.slot, start, &[]);
-    Ok(())
+    if start < local { Err(Halt::Stall(Stall::Uncovered(start..local))) } else { Ok(()) }
 }
 
 /// Applies retention to both tiers. `position` is a local boundary at or after the remote end.
@@ -76,7 +66,7 @@ pub(super) fn expire(
         retention_ms: None,
         retention_bytes: None,
     };
-    let step = remote.filter(|_| log.tiered_start().is_some()).map_or(Ok(()), |remote| {
+    let step = remote.map_or(Ok(()), |remote| {
         let objects = pages.objects_from(remote, remote.start, v)?;
         expire_objects((remote, objects), position, &mut expired, v);
         Ok(())

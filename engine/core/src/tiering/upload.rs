@@ -6,7 +6,7 @@ use crate::id::{Instant, LeaderEpoch, Offset, Timestamp};
 use crate::io::event::Event;
 use crate::io::job::{Finished, Job, RunJob};
 use crate::io::packing::{Draft, Pack, Packed, Packing};
-use crate::log::Log;
+use crate::log::{Log, Segment};
 use crate::position::Boundary;
 use crate::remote::keys;
 use crate::remote::manifest::{Name, ObjectRef, RemoteLog};
@@ -21,6 +21,9 @@ use crate::tiering::visit::{Halt, Step, Visit, failure};
 
 /// Bytes of one read and one job. A commit or a producer's job may wait behind either.
 const SPAN_BYTES: u32 = 512 << 10;
+
+/// The most by which the ages of an object's segments differ.
+const JOINED_MS: u64 = 3_600_000;
 
 /// The object that is being made.
 #[derive(Debug)]
@@ -263,6 +266,7 @@ impl Uploader {
                 if self.cursor >= until {
                     return Ok(());
                 }
+                let until = until.min(end_of_age(self.cursor, v));
                 self.making = Some(self.begin(until, recent, v)?);
                 continue;
             };
@@ -318,6 +322,17 @@ impl Uploader {
         self.flights.push_back(Flight { made: Made { object, epochs }, before, receiver });
         self.base = object.end;
     }
+}
+
+/// The end of the segments from an offset on that are about as old as the first. An object expires
+/// whole, so its newest record keeps all the others.
+fn end_of_age(from: Offset, v: &Visit<'_, '_>) -> Offset {
+    let (log, first) = (v.log(), v.log().segment_of(from));
+    let retention = log.config().retention_at(v.time);
+    let most = retention.ms.map_or(JOINED_MS, |ms| (ms / 16).min(JOINED_MS));
+    let later = &log.segments()[log.segments().partition_point(|one| one.base <= from)..];
+    let differs = |one: &&Segment| one.age(v.time).abs_diff(first.age(v.time)) > most;
+    later.iter().find(differs).map_or(Offset(i64::MAX), |one| one.base)
 }
 
 /// No compaction so far, on any replica, has seen a key at or after this offset.

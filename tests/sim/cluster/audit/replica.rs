@@ -79,7 +79,7 @@ impl Replica {
 
     /// Empties the copy of a log that has changed other than by appends.
     pub(super) fn on_rewritten(&mut self, log: &Log, view: View) {
-        if log.known_start().is_none() {
+        if log.lacks_epochs() {
             self.rescanned_from = view.log_start;
         }
         for batch in self.batches.drain(..).filter(|batch| batch.base() >= view.end.offset) {
@@ -100,7 +100,7 @@ impl Replica {
         let local = self.batches.first().map_or(self.view.log_start, |first| first.base());
         let remote = whole.unwrap_or_default().iter().take_while(|batch| batch.base() < local);
         let batches = Vec::from_iter(remote.chain(&self.batches).cloned());
-        let start = log.known_start();
+        let start = Some(log.log_start()).filter(|_| !log.lacks_epochs());
         let is_partial = || Excuse::PartialLog.covers(whole.is_none() || start.is_none());
         let start = start.unwrap_or(self.view.log_start);
         let mut last = BTreeMap::<ProducerId, (BatchHeader, Option<BatchHeader>)>::new();

@@ -30,6 +30,7 @@ fn rescanned() -> (Log, Vec<Record>) {
     image.synced.at = 4_096;
     image.end = Boundary { offset: Offset(20), position: image.synced };
     image.epochs.start(LeaderEpoch(2), Offset(10));
+    image.settle_start(true, true);
     let tiering = Tiering { is_enabled: true, ..Tiering::OFF };
     let config = Arc::new(LogConfig { tiering, ..LogConfig::default() });
     let mut log = Log::new(PARTITION, image, config, LeaderEpoch(2), ManifestEntry::Missing);
@@ -50,7 +51,7 @@ fn record(log: &mut Log, records: &mut Vec<Record>) {
     let state =
         ManifestState::replay(decode(&encode(records)).expect("records")).expect("a manifest");
     let image = &state.partitions[&PARTITION];
-    assert_eq!((image.tiered_start, image.log_start), (log.tiered_start(), log.local_start()));
+    assert_eq!((image.epochs_from(), image.log_start), (log.log_start(), log.local_start()));
     assert_eq!(image.epochs.all(), log.epochs().all());
 }
 
@@ -60,17 +61,17 @@ fn the_local_start_is_never_taken_for_the_log_start() {
     let deleted = |start| ReadError::OutOfRange { start: Offset(start), end: Offset(20) };
     // Each change, the two starts after it, and the result of a read at offset 5.
     for (change, offset, starts, error) in [
-        ("local", 12, (0, 10), ReadError::OffsetNotAvailable),
-        ("raise", 2, (0, 10), ReadError::OffsetNotAvailable),
-        ("set", 3, (3, 10), ReadError::Remote),
+        ("raise", 2, (2, 10), ReadError::OffsetNotAvailable),
+        ("raise", 3, (3, 10), ReadError::OffsetNotAvailable),
+        ("epochs", 0, (3, 10), ReadError::Remote),
         ("local", 12, (3, 12), ReadError::Remote),
         ("raise", 6, (6, 12), deleted(6)),
-        ("set", 3, (6, 12), deleted(6)),
+        ("raise", 3, (6, 12), deleted(6)),
         ("raise", 15, (15, 15), deleted(15)),
     ] {
         match change {
-            "set" => log.set_tiered_start(Offset(offset), &EPOCHS),
-            "raise" => log.raise_start(Offset(offset)),
+            "epochs" => log.add_earlier_epochs(Offset(offset), &EPOCHS),
+            "raise" => log.delete_before(Offset(offset)),
             _ => log.delete_local(Offset(offset)),
         }
         record(&mut log, &mut records);
@@ -118,7 +119,11 @@ fn a_start_that_dies_before_its_registration_leaves_its_holds_to_the_next() {
     }));
     for (rescanned, last, held) in [(0, INCARNATION, 0), (0, [9; 16], 1), (1, INCARNATION, 2)] {
         let mut shard = ShardSetup::small([0, 1].map(partition));
-        shard.partitions[1].log.tiered_start = Some(Offset::ZERO);
+        for (one, epochs) in shard.partitions.iter_mut().zip([&[][..], &EPOCHS]) {
+            one.log = LogImage::starting(LogVersion::default(), Offset(10));
+            one.log.settle_start(true, true);
+            one.log.epochs.prepend(epochs, Offset(10));
+        }
         let last_incarnation = Some(last);
         let report = BootReport { rescanned, last_incarnation, ..BootReport::default() };
         let mut start = Recovered { shards: vec![shard], image: controller.image.clone(), report };
@@ -134,24 +139,55 @@ fn a_start_that_dies_before_its_registration_leaves_its_holds_to_the_next() {
 }
 
 #[test]
-fn a_log_that_is_dropped_for_its_leaders_start_knows_that_start() {
+fn a_log_that_is_dropped_for_its_leaders_start_records_that_start() {
     for start in [0, 5, 20, 30].map(Offset) {
         let (mut log, mut records) = rescanned();
-        log.begin_anew(log.dropped(start), None);
+        log.begin_anew(log.starting_at(start), None);
         log.drop_empty_epochs();
         record(&mut log, &mut records);
-        assert_eq!(log.known_start(), Some(start));
+        assert!(records.ends_with(&[Record::Tiered(PARTITION, start)]));
     }
 }
 
-/// After an unclean election, the leader has records below the truncation.
 #[test]
-fn a_truncation_below_the_log_start_leaves_that_start_unknown() {
-    let (mut log, mut records) = rescanned();
-    log.raise_start(Offset(10));
-    record(&mut log, &mut records);
-    let CutStep::Found(image, _) = CutSearch::new(Offset(7)).next(&log) else {
-        panic!("the truncation reads a log that it drops");
-    };
-    assert_eq!((image.log_start, image.tiered_start), (Offset(7), None));
+fn a_truncation_below_the_local_start_keeps_the_log_start_unless_it_is_lower() {
+    for (to, start) in [(7, 5), (3, 3)] {
+        let (mut log, mut records) = rescanned();
+        log.delete_before(Offset(5));
+        record(&mut log, &mut records);
+        let CutStep::Found(image, _) = CutSearch::new(Offset(to)).next(&log) else {
+            panic!("the truncation reads a log that it drops");
+        };
+        assert_eq!((image.log_start.0, image.tiered_start), (start, Some(Offset(start))));
+    }
+}
+
+#[test]
+fn recovery_gives_every_log_a_start_and_needs_no_new_format_without_a_store() {
+    // What the manifest has, whether the topic is tiered, whether there is a store; the result.
+    for row @ (recorded, is_tiered, has_store, expected) in [
+        (None, false, false, None),
+        (None, false, true, Some(10)),
+        (None, true, true, Some(0)),
+        (None, true, false, Some(0)),
+        (Some(10), true, true, Some(10)),
+        (Some(10), true, false, Some(10)),
+        (Some(10), false, false, None),
+        (Some(4), false, false, Some(4)),
+    ] {
+        let mut image = LogImage::starting(LogVersion::default(), Offset(10));
+        image.tiered_start = recorded.map(Offset);
+        // A rescan also reads the deleted records of the first segment.
+        image.epochs.start(LeaderEpoch(2), Offset(8));
+        image.settle_start(is_tiered, has_store);
+        assert_eq!(image.tiered_start, expected.map(Offset), "{row:?}");
+        assert_eq!(image.epochs.at(Offset(9)).is_some(), recorded == Some(4), "{row:?}");
+    }
+}
+
+#[test]
+fn a_store_whose_first_batch_follows_its_start_supplies_all_epochs() {
+    let (mut log, _) = rescanned();
+    log.add_earlier_epochs(Offset(0), &[(LeaderEpoch(2), Offset(10))]);
+    assert!(!log.lacks_epochs());
 }

@@ -415,7 +415,6 @@ fn an_emptied_log_reports_its_last_epoch() {
     pair.elect(0, 4);
     pair.run(10);
     let wanted = [(pair.own[0], LeaderEpoch(2))];
-    // Once tiering is on, the log start offset is unknown.
     for is_tiered in ["false", "true"] {
         pair.configure(ConfigResource::Topic, crate::tiered::ENABLE, Some(is_tiered));
         let reports = crate::lifecycle::find_log_ends(&wanted, &pair.world.shard.partitions);

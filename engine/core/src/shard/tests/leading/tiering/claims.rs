@@ -207,21 +207,43 @@ fn a_lost_manifest_is_a_fault_until_its_records_are_given_up() {
 }
 
 #[test]
-fn an_unknown_log_start_comes_from_the_store() {
-    // The local start, and the first leader's log end when tiering began; then the log start.
-    let rows = [(4, 0, 0, vec![]), (12, 13, 12, vec![]), (12, 9, 0, vec!["remote_data_missing"])];
-    for (local, since, start, findings) in rows {
-        let mut node = Node::without_owner(Some(limits()), &[]);
-        node.write(13);
-        node.delete_before(local);
-        node.run(1_000);
-        node.configure(&[ON]);
+fn a_rescanned_leader_takes_its_start_from_the_store() {
+    // The local start, and the start of a store that ends at 8; then the log start.
+    let rows = [
+        (4, Some(0), 0, vec![]),
+        (4, Some(2), 2, vec![]),
+        (4, None, 4, vec![]),
+        (12, Some(0), 0, vec!["remote_data_missing"]),
+    ];
+    for (local, stored, start, findings) in rows {
+        let (mut node, mut old) = (Node::rescanned(local), uploaded());
+        old.delete_before(stored.unwrap_or(0));
+        old.run(3_000);
         node.elect(1, LeaderRecovery::Recovered);
-        node.own(uploaded().store);
-        node.edit_manifest(|manifest| manifest.log.tiered_since = Offset(since));
+        node.own(stored.map(|_| old.store).unwrap_or_default());
+        // These logs have other timestamps, and so other checksums.
+        if stored.is_some() {
+            node.edit_manifest(|manifest| manifest.log.compacted = manifest.log.end);
+        }
         node.run(5_000);
         assert_eq!((node.starts(), node.findings()), ((start, local), findings));
-        assert_eq!(node.manifest().log.start.0, start);
+        assert_eq!((node.manifest().log.start.0, node.log().lacks_epochs()), (start, false));
+    }
+}
+
+#[test]
+fn turning_tiering_on_never_lowers_the_log_start() {
+    for is_down in [true, false] {
+        let mut node = Node::with_deleted();
+        node.configure(&[ON]);
+        node.elect(1, LeaderRecovery::Recovered);
+        node.set_down(is_down);
+        node.own(uploaded().store);
+        for ms in [0, 5_000] {
+            node.run(ms);
+            assert_eq!(node.starts(), (8, 8));
+        }
+        assert_eq!(node.manifest().log.start.0, if is_down { 0 } else { 8 });
     }
 }
 

@@ -6,18 +6,15 @@ use crate::io::verify::Verify;
 
 #[test]
 fn an_earlier_manifest_deletes_nothing_and_is_a_fault_until_the_last_returns() {
-    let rows: [fn(&mut RemoteManifest); 3] = [
-        |_| {},
-        |manifest| manifest.log.tiered_since = Offset(13),
-        |manifest| manifest.purpose = Purpose::Backup,
-    ];
+    let rows: [fn(&mut RemoteManifest); 2] =
+        [|_| {}, |manifest| manifest.purpose = Purpose::Backup];
     for (edit, is_elected) in rows.into_iter().flat_map(|edit| [(edit, true), (edit, false)]) {
         let mut node = Node::new(&[ON, EVICT]);
         node.write(5);
         node.run(3_000);
         let mut earlier = node.manifest();
         edit(&mut earlier);
-        let row = (earlier.purpose, earlier.log.tiered_since, is_elected);
+        let row = (earlier.purpose, is_elected);
         node.write(8);
         node.run(3_000);
         let last = node.manifest();
@@ -61,13 +58,7 @@ fn objects_without_a_manifest_stay_although_the_log_does_not_know_them() {
     // A log that has lost its start, and a held one that has lost everything.
     let rows = [(false, 8, "remote_data_missing", 12), (true, 0, "remote_recovery_stalled", 8)];
     for (is_held, local, finding, end) in rows {
-        let mut node = if is_held { other_run() } else { Node::without_owner(Some(limits()), &[]) };
-        if !is_held {
-            node.write(13);
-            node.delete_before(local);
-            node.run(1_000);
-            node.configure(&[ON]);
-        }
+        let mut node = if is_held { other_run() } else { Node::rescanned(local) };
         let (mut store, key) = (uploaded().store, keys::manifest(own()));
         let manifest = store.objects.remove(&key).expect("a manifest");
         node.elect(1, LeaderRecovery::Recovered);

@@ -11,9 +11,10 @@ use std::ops::Range;
 
 use super::*;
 use crate::id::{ProducerEpoch, ProducerId};
+use crate::io::event::Adopted;
 use crate::io::remote::{RemoteFacts, RemoteLimits, StoreRequest};
 use crate::io::request::{Delete, DeletedRange, Deletion};
-use crate::log::Log;
+use crate::log::{Log, LogImage};
 use crate::metadata::record::LeaderRecovery;
 use crate::producer::Decision;
 use crate::record::{Marker, Sequence, TransactionEnd, split};
@@ -91,6 +92,28 @@ impl Node {
         node.own(MemoryStore::default());
         node.write(9);
         node.run(10_000);
+        node
+    }
+
+    /// A tiered log with five records from `local` on, and the start that a rescan gives it.
+    fn rescanned(local: i64) -> Node {
+        let mut plan = plan();
+        let mut adopted = Adopted::created(own(), plan.start, plan.defaults.clone());
+        adopted.log = LogImage::starting(adopted.log.version, Offset(local));
+        adopted.log.settle_start(true, true);
+        plan.partitions.push(adopted);
+        let mut node = Node::of_plan(plan, Some(limits()), &[ON]);
+        node.next_key = local as u8;
+        node.write(5);
+        node
+    }
+
+    /// An untiered log with the offsets 8 to 12.
+    fn with_deleted() -> Node {
+        let mut node = Node::without_owner(Some(limits()), &[]);
+        node.write(13);
+        node.delete_before(8);
+        node.run(1_000);
         node
     }
 

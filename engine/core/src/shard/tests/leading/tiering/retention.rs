@@ -1,5 +1,6 @@
 //! What removes history.
 
+use super::claims::uploaded;
 use super::*;
 use crate::id::Timestamp;
 use crate::tiered::grace::Grace;
@@ -143,64 +144,80 @@ fn tiering_goes_off_and_on_again() {
     }
 }
 
-#[test]
-fn a_follower_that_confirms_its_own_start_beside_a_backup_keeps_that_start_as_the_leader() {
-    // Whether uploads are disabled, the backup's end, and the reported and the recorded start.
-    let rows = [("true", 13, 8, Some(8)), ("true", 5, 8, None), ("false", 13, 0, None)];
-    for row @ (is_copy_disabled, backup_end, reported, known) in rows {
-        let configs = [("remote.log.copy.disable", is_copy_disabled), ON];
-        let mut leader = Node::with(with_backups(), &[]);
-        leader.write(backup_end);
-        leader.run(BACKUP_MS + 1_000);
-        let mut node = Node::without_owner(Some(limits()), &[]);
-        node.write(13);
-        node.delete_before(8);
-        node.run(1_000);
-        node.cluster.assign((2, 1), &[1, 2], &[1, 2]);
-        node.configure(&configs);
-        node.own(leader.store.clone());
-        node.run(10_000);
-        let log = node.cluster.world.shard.partitions.follower_log(own()).expect("a log");
-        let starts = (log.start.0, node.log().known_start());
-        assert_eq!(starts, (reported, known.map(Offset)), "{row:?}");
+const NO_COPIES: (&str, &str) = ("remote.log.copy.disable", "true");
 
-        // The leader converts the backup, and fails before the store learns of any deletion.
-        leader.write(13 - backup_end);
-        leader.configure(&configs);
-        leader.run(3_000);
-        assert_eq!(
-            (leader.manifest().purpose, leader.manifest().log.start.0),
-            (Purpose::Tiered, 0)
-        );
-        node.store = leader.store;
+/// The start that the node reports as a follower, once its leader has named one.
+fn confirmed(node: &mut Node, leaders: i64) -> i64 {
+    let slot = node.cluster.world.shard.partitions.slot(own()).expect("a log");
+    node.cluster.world.act(|shard, _| shard.partitions.follow_log_start(slot, Offset(leaders)));
+    node.run(2_000);
+    node.cluster.world.shard.partitions.follower_log(own()).expect("a log").start.0
+}
+
+#[test]
+fn a_deletion_that_a_follower_has_confirmed_survives_its_election() {
+    for (is_rescanned, start) in [(false, 8), (true, 2)] {
+        // The store is of no help before the election, and never learns of the deletion.
+        let mut backed_up = Node::with(with_backups(), &[]);
+        backed_up.write(5);
+        backed_up.run(BACKUP_MS + 1_000);
+        let mut node = if is_rescanned { Node::rescanned(8) } else { Node::with_deleted() };
+        node.cluster.assign((2, 1), &[1, 2], &[1, 2]);
+        node.configure(&[NO_COPIES, ON]);
+        node.own(backed_up.store);
+        assert_eq!(confirmed(&mut node, 2), start);
+
+        node.store = uploaded().store;
         node.elect(2, LeaderRecovery::Recovered);
         node.run(3_000);
-        assert_eq!(node.starts(), (reported, 8), "{row:?}");
+        assert_eq!((node.starts(), node.manifest().log.start.0), ((start, 8), start));
     }
 }
 
 #[test]
-fn a_follower_that_starts_beyond_the_store_confirms_a_deletion_that_the_store_has() {
-    let mut leader = Node::new(&[ON]);
-    leader.write(5);
-    leader.run(3_000);
-    let mut node = Node::without_owner(Some(limits()), &[]);
-    node.write(13);
-    node.delete_before(8);
-    node.run(1_000);
+fn a_follower_keeps_its_history_beside_an_earlier_manifest_that_is_a_backup() {
+    let (mut node, last) = (Node::rescanned(8), uploaded().store);
     node.cluster.assign((2, 1), &[1, 2], &[1, 2]);
-    node.configure(&[ON]);
-    node.own(leader.store.clone());
-    node.run(10_000);
+    node.configure(&[NO_COPIES]);
+    node.own(last.clone());
+    node.edit_manifest(|manifest| manifest.purpose = Purpose::Backup);
+    assert_eq!(confirmed(&mut node, 0), 0);
 
-    leader.delete_before(2);
-    leader.run(3_000);
-    let slot = node.cluster.world.shard.partitions.slot(own()).expect("a log");
-    node.cluster.world.act(|shard, _| shard.partitions.follow_log_start(slot, Offset(2)));
-    for (store, reported) in [(node.store.clone(), 0), (leader.store, 2)] {
-        node.store = store;
-        node.run(2_000);
-        let log = node.cluster.world.shard.partitions.follower_log(own()).expect("a log");
-        assert_eq!((log.start.0, node.log().known_start()), (reported, None));
+    node.store = last;
+    node.run(10_000);
+    assert_eq!((node.starts(), node.log().lacks_epochs()), ((0, 8), false));
+}
+
+#[test]
+fn a_followers_own_retention_deletes_nothing_from_the_store() {
+    let mut plan = plan();
+    plan.limits.retention_check_ms = 1_000;
+    let mut node = Node::of_plan(plan, Some(limits()), &[]);
+    node.write(13);
+    node.cluster.assign((2, 1), &[1, 2], &[1, 2]);
+    // The leader has seen the longer retention and tiering before this broker does.
+    node.own(uploaded().store);
+    node.configure(&[("retention.ms", "1000")]);
+    node.run(5_000);
+    node.configure(&[("retention.ms", "-1"), ON]);
+    node.elect(2, LeaderRecovery::Recovered);
+    node.run(5_000);
+    assert_eq!((node.starts().0, node.manifest().log.start.0), (0, 0));
+}
+
+#[test]
+fn the_records_of_a_quiet_topic_expire_with_their_own_segment() {
+    let limits = RemoteLimits { object_bytes: 100_000, ..limits() };
+    let mut node = Node::with(limits, &[("segment.ms", "10000"), ("retention.ms", "100000")]);
+    for _ in 0..4 {
+        node.write(1);
+        node.run(20_000);
+    }
+    node.configure(&[ON, EVICT]);
+    node.run(5_000);
+    assert_eq!(node.starts(), (0, 3));
+    for start in 1..=3 {
+        node.run(20_000);
+        assert_eq!(node.starts().0, start);
     }
 }
