@@ -77,8 +77,6 @@ excuses! {
     DeletedBatchEpoch = [0.2, 0.7, 0.0],
     /// A leader commits a batch and loses its log in one turn. The whole ISR must have the batch.
     UnseenCommit = [0.0, 0.2, 0.0],
-    /// A held leader has committed a batch, which the audit checks only at its release.
-    HeldCommit = [0.0, 2.0, 0.0],
     /// A deposed leader responds from its own state.
     DeposedLeader = [0.2, 2.5, 0.0],
     /// A broker exits because the delayed registration of an earlier life has replaced its own.
@@ -96,8 +94,6 @@ excuses! {
     /// The last leader is elected although it could not claim a clean shutdown. It must have all
     /// records.
     DoubtedLastLeader = [0.0, 38.0, 0.0],
-    /// The hold of a tiered partition has the mark of an unclean election. It must lose nothing.
-    HoldAsElection = [0.0, 0.2, 0.0],
     /// A rollback takes records that no other replica had.
     RolledBackOnlyCopy = [0.0, 13.0, 0.0],
     /// Kafka's controllers elect a rolled-back last leader, as they would a Java broker.

@@ -5,14 +5,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::id::{CallId, Instant, TopicPartition};
+use crate::id::{CallId, Instant, Offset, TopicPartition};
 use crate::io::context::Context;
 use crate::io::message::{Answer, Call, Message};
 use crate::io::request::Append;
 use crate::io::role::Role;
 use crate::log::Log;
 use crate::partition::Partitions;
-use crate::tiering::seal_awaits_store;
+use crate::tiered;
+use crate::tiering::{Tierer, seal_awaits_store};
 
 /// Markers that one step makes.
 const MARKERS: usize = if cfg!(test) { 2 } else { 500 };
@@ -20,11 +21,15 @@ const MARKERS: usize = if cfg!(test) { 2 } else { 500 };
 /// Milliseconds before refused markers are made again.
 const RETRY_MS: u64 = 100;
 
+/// Milliseconds for which a seal waits for the store's outcome of a transaction with local records.
+/// A failover must not depend on the store.
+const STORE_WAIT_MS: u64 = 10_000;
+
 /// The partitions of a shard that are being sealed.
 #[derive(Debug, Default)]
 pub(crate) struct Sealer {
-    /// Each has either a timer or a call.
-    partitions: BTreeSet<TopicPartition>,
+    /// Each has either a timer or a call. With the time at which its seal began.
+    partitions: BTreeMap<TopicPartition, Instant>,
     timers: BTreeSet<(Instant, TopicPartition)>,
     calls: BTreeMap<CallId, TopicPartition>,
     is_stopped: bool,
@@ -33,13 +38,14 @@ pub(crate) struct Sealer {
 impl Sealer {
     /// A partition has a new role, config or shard.
     pub(crate) fn consider(&mut self, partition: TopicPartition, all: &Partitions, now: Instant) {
-        if to_abort(partition, all).is_some() && self.partitions.insert(partition) {
+        if to_abort(partition, all).is_some() && !self.partitions.contains_key(&partition) {
+            self.partitions.insert(partition, now);
             self.timers.insert((now, partition));
         }
     }
 
     /// Sends the markers that are due.
-    pub(crate) fn on_tick(&mut self, all: &Partitions, cx: &mut Context<'_>) {
+    pub(crate) fn on_tick(&mut self, all: &Partitions, tierer: &Tierer, cx: &mut Context<'_>) {
         let mut left = MARKERS;
         while left > 0 && self.next_deadline().is_some_and(|due| due <= cx.now.instant) {
             let (_, partition) = self.timers.pop_first().expect("a timer is due");
@@ -48,8 +54,14 @@ impl Sealer {
                 left -= 1;
                 continue;
             };
-            if seal_awaits_store(log) {
-                self.timers.insert((cx.now.instant.plus_ms(RETRY_MS), partition));
+            let now = cx.now.instant;
+            let may_wait = tiered::has_remote_log(cx.placement.image(), partition.topic)
+                && now.ms_since(self.partitions[&partition]) < STORE_WAIT_MS;
+            let stored_end = tierer.facts(log, now).and_then(|facts| facts.end);
+            let stored_end =
+                if may_wait { stored_end.unwrap_or(Offset(i64::MAX)) } else { Offset::ZERO };
+            if seal_awaits_store(log, stored_end) {
+                self.timers.insert((now.plus_ms(RETRY_MS), partition));
                 left -= 1;
                 continue;
             }

@@ -393,8 +393,7 @@ impl Cluster {
                 self.audit.on_move_step((broker, shard), *partition, step, &mut self.counters)?;
             }
         }
-        let image = effects.published.as_ref().unwrap_or(&broker.images[usize::from(shard.0)]);
-        self.audit.observe((broker, shard), image, &mut self.counters, &mut self.env)?;
+        self.audit.observe((broker, shard), &mut self.counters, &mut self.env)?;
         if let Some(image) = effects.published.take() {
             check_image(&image, self.controller.committed())?;
             broker.images[usize::from(shard.0)] = image;

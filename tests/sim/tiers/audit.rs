@@ -176,7 +176,7 @@ impl Replica {
         Ok(match role {
             _ if view.local <= old.local.max(view.start) => None,
             _ if !is_restarted => Some(TierPath::LocalDeletion),
-            Role::Leader { .. } => None,
+            Role::Leader { .. } | Role::Held { .. } => None,
             _ => Some(TierPath::FollowerRestart),
         })
     }
@@ -224,7 +224,7 @@ impl Audit {
             let replica = self.replicas.entry((node.id, shard, *partition)).or_default();
             let (view, place) =
                 (View::of(log), |why| format!("{why}; {partition:?} on {:?}", node.id));
-            if let Role::Leader { epoch } = core.role(*partition) {
+            if let Some(epoch) = core.role(*partition).led_epoch() {
                 history.on_leading(epoch, view.end.offset);
             }
             history.on_offsets(node.id, view.start..view.end.offset);

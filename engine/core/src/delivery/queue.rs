@@ -124,7 +124,7 @@ pub(super) fn lead(
     let slot = partitions.slot(partition).ok_or_else(|| partitions.why_missing(partition))?;
     partitions.storage().log(slot)?;
     match partitions.role(partition) {
-        Role::Leader { epoch } if !partitions.is_held(partition) => Ok((slot, epoch)),
+        Role::Leader { epoch } => Ok((slot, epoch)),
         _ => Err(ReadError::NotLeader),
     }
 }

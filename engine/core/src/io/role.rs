@@ -9,8 +9,13 @@ pub enum Role {
     /// The partition has no leader, is offline or not hosted, or the broker is not registered.
     #[default]
     None,
-    /// It leads.
+    /// It leads, and serves.
     Leader {
+        /// The leader epoch.
+        epoch: LeaderEpoch,
+    },
+    /// It leads, but serves nobody until it has compared its log with the object store.
+    Held {
         /// The leader epoch.
         epoch: LeaderEpoch,
     },
@@ -21,6 +26,17 @@ pub enum Role {
         /// The leader epoch.
         epoch: LeaderEpoch,
     },
+}
+
+impl Role {
+    /// The epoch of a leader, whether it serves or is held.
+    #[must_use]
+    pub fn led_epoch(self) -> Option<LeaderEpoch> {
+        match self {
+            Role::Leader { epoch } | Role::Held { epoch } => Some(epoch),
+            Role::None | Role::Follower { .. } => None,
+        }
+    }
 }
 
 /// A leader's view of its replicas, for metrics. All zero for other roles.

@@ -30,7 +30,7 @@ pub(super) struct Follower {
     /// The leader's purged offset in the last response that was taken in.
     leader_purged: Offset,
     /// Whether the truncation in flight is a restart from the store.
-    is_restarting: bool,
+    pub(super) is_restarting: bool,
 }
 
 /// The offsets of the leader's log.
@@ -337,7 +337,7 @@ impl Follower {
         }
     }
 
-    /// Whether the log is to restart with this state, which is then answered like a truncation.
+    /// Whether the log is to restart with this state, which then ends like a truncation.
     /// The leader cannot confirm the records of a later epoch.
     pub(super) fn accept_restart(
         &mut self,

@@ -188,11 +188,22 @@ impl Lanes {
     ) {
         let partition = self.calls.remove(&call).expect("the call is awaited");
         let follower = &mut self.member(partition).follower;
-        let (step, event) = match answer {
+        let outcome = match answer {
             Answer::Append(results) => (follower.on_appended(results), None),
             Answer::Delete(results) => follower.on_truncated(results[0]),
             other => panic!("a follower is answered {other:?}"),
         };
+        self.go_on(partition, outcome, partitions, cx);
+    }
+
+    /// A follower's log has changed, or has failed to.
+    pub(super) fn go_on(
+        &mut self,
+        partition: TopicPartition,
+        (step, event): (Step, Option<FollowerEvent>),
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
         let step = match step {
             Step::Fail(Some(fault @ FollowerFault::Untruncated(_))) => {
                 self.on_untruncated(partition, fault, partitions, cx)

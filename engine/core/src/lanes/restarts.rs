@@ -7,6 +7,7 @@ use crate::io::remote::RemoteLimits;
 use crate::lanes::Lanes;
 use crate::lanes::follower::Step;
 use crate::lanes::inquiry::{Inquiry, Restart, Verdict};
+use crate::log::ReadError;
 use crate::partition::Partitions;
 use crate::remote::store::StoreResult;
 
@@ -36,6 +37,20 @@ impl Lanes {
         );
     }
 
+    /// A restart has ended, which may have been that of a held leader.
+    pub(crate) fn on_restarted(
+        &mut self,
+        partition: TopicPartition,
+        result: Result<Offset, ReadError>,
+        partitions: &mut Partitions,
+        cx: &mut Context<'_>,
+    ) {
+        if let Some(one) = self.members.get_mut(&partition).filter(|it| it.follower.is_restarting) {
+            let outcome = one.follower.on_truncated(result);
+            self.go_on(partition, outcome, partitions, cx);
+        }
+    }
+
     pub(crate) fn on_stored(
         &mut self,
         id: EffectId,
@@ -59,9 +74,7 @@ impl Lanes {
                 if log.is_some_and(|log| {
                     self.member(partition).follower.accept_restart(&restart_state, &log)
                 }) {
-                    self.calls
-                        .insert(partitions.restart_log(partition, *restart_state, cx), partition);
-                    return;
+                    return partitions.restart_log(partition, *restart_state);
                 }
                 Step::BackOff(None)
             }

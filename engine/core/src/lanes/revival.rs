@@ -18,7 +18,7 @@ use crate::log::{Log, Outline};
 use crate::metadata::image::PartitionState;
 use crate::metadata::record::{BrokerId, LeaderRecovery};
 use crate::partition::Partitions;
-use crate::tiered;
+use crate::settings::cluster::reads_history;
 
 /// Milliseconds between two checks of an offline replica.
 const CHECK_MS: u64 = 250;
@@ -174,15 +174,13 @@ impl Revival {
 
 /// A replica's high watermark lags, so any of its records may be acknowledged. Only a leader that
 /// was elected cleanly is sure to have those; otherwise the whole old log counts as committed.
-///
-/// The leader of a tiered partition counts as recovered before any follower joins, so there an ISR
-/// of one may also come from an unclean election.
 fn old_outline(log: &Log, cx: &Context<'_>) -> Outline {
     let outline = Outline::of(log);
     let (image, partition) = (cx.placement.image(), log.partition());
-    let is_tiered = image.topic_by_id(partition.topic).is_some_and(|one| tiered::is_tiered(one));
+    // A controller of 0.3.0 leaves no trace of a hold that it has ended.
+    let is_unrecorded = log.is_tiered() && !reads_history(image);
     let may_be_unclean = image.partition(partition).is_some_and(|state| {
-        state.recovery == LeaderRecovery::Recovering || is_tiered && state.isr.len() == 1
+        state.recovery != LeaderRecovery::Recovered || is_unrecorded && state.isr.len() == 1
     });
     if may_be_unclean { outline.committed_to_end() } else { outline }
 }

@@ -28,6 +28,8 @@ pub struct Damage {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DamagedRanges {
     ranges: Vec<Damage>,
+    /// Whether the repair keeps finding no copy of some of their records.
+    is_beyond_repair: bool,
 }
 
 impl Deref for DamagedRanges {
@@ -40,7 +42,7 @@ impl Deref for DamagedRanges {
 
 impl From<Damage> for DamagedRanges {
     fn from(damage: Damage) -> DamagedRanges {
-        DamagedRanges { ranges: vec![damage] }
+        DamagedRanges { ranges: vec![damage], is_beyond_repair: false }
     }
 }
 
@@ -112,6 +114,17 @@ impl Log {
         }
         let at = self.segment(from.segment)?.damage.first_from(from.at)?;
         Some(Position { at, ..from })
+    }
+
+    /// Whether the repair of the segment with an offset keeps finding no copy of its records.
+    pub(crate) fn is_beyond_repair(&self, offset: Offset) -> bool {
+        self.segment_of(offset).damage.is_beyond_repair
+    }
+
+    /// Notes that for the segment with an offset. It lasts as long as the segment's file.
+    pub(crate) fn note_beyond_repair(&mut self, offset: Offset) {
+        let base = self.segment_of(offset).base;
+        self.segment_mut(base).expect("it was just found").damage.is_beyond_repair = true;
     }
 
     /// The error of a read in a damaged range. It is retriable if another replica exists.

@@ -111,14 +111,14 @@ impl Partitions {
                 _ => AppendError::UnknownPartition,
             });
         };
-        let is_held = self.replication.held.contains(&append.partition);
-        if is_held && !recovery::is_marker(append) && self.storage.log(slot).is_ok() {
-            self.storage.any_log_mut(slot).put_off(&append.header, cx.now);
-            return Err(AppendError::NotLeader);
-        }
-        let admission = match self.is_replicated(append.partition) {
-            true => self.admit_replicated(slot, append, waiter, cx)?,
-            false => Admission::Immediate,
+        let admission = match self.all[&slot].replica {
+            Replica::Held(_) if recovery::is_marker(append) => Admission::Immediate,
+            Replica::Held(_) if self.storage.log(slot).is_ok() => {
+                self.storage.any_log_mut(slot).put_off(&append.header, cx.now);
+                return Err(AppendError::NotLeader);
+            }
+            _ if !self.is_replicated(append.partition) => Admission::Immediate,
+            _ => self.admit_replicated(slot, append, waiter, cx)?,
         };
         match self.storage.append(slot, append, waiter.source(), admission, cx)? {
             Some(appending) => self.acknowledge_at(slot, (waiter, append), appending, cx),

@@ -5,29 +5,23 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use crate::id::{Offset, TopicPartition};
+use crate::id::Offset;
 use crate::io::context::Context;
-use crate::io::effect::{FileAction, Notice, Quarantine};
-use crate::io::event::Outcome;
+use crate::io::effect::{FileAction, Notice};
 use crate::io::message::CallPart;
 use crate::io::notice::ClusterNotice;
 use crate::io::notice::lane::LaneNotice;
 use crate::io::request::DeletedRange;
-use crate::log::{
-    CutSearch, CutStep, KeptRecords, LogImage, Outline, ReadError, RestartState, Window,
-};
+use crate::log::{CutSearch, CutStep, KeptRecords, ReadError, Window};
 use crate::partition::unmirrored::reopens_stored;
 use crate::partition::{Interrupted, PartitionNews, Partitions, Purpose};
-use crate::producer::Rewind;
-use crate::storage::LogSlot;
+use crate::storage::{LogSlot, Successor};
 
 /// A cut that is not answered.
 #[derive(Debug)]
 pub(super) struct Cut {
     pub(super) part: CallPart,
     range: DeletedRange,
-    /// The state with which a tiered log restarts.
-    restart_state: Option<Box<RestartState>>,
     /// Once the log is settled.
     search: Option<CutSearch>,
     /// The acknowledged records that are yet to be kept aside; `None` until they are known.
@@ -36,15 +30,9 @@ pub(super) struct Cut {
 
 impl Partitions {
     /// Cuts a log, once it has been cut as was asked before.
-    pub(super) fn cut(
-        &mut self,
-        slot: LogSlot,
-        part: CallPart,
-        range: DeletedRange,
-        restart_state: Option<Box<RestartState>>,
-    ) {
+    pub(super) fn cut(&mut self, slot: LogSlot, part: CallPart, range: DeletedRange) {
         let partition = self.all.entry(slot).or_default();
-        partition.cuts.push_back(Cut { part, range, restart_state, search: None, to_keep: None });
+        partition.cuts.push_back(Cut { part, range, search: None, to_keep: None });
         if partition.cuts.len() == 1 {
             self.start_cut(slot);
         }
@@ -54,6 +42,8 @@ impl Partitions {
     fn start_cut(&mut self, slot: LogSlot) {
         match self.all.get(&slot).and_then(|one| one.cuts.front()).map(|cut| cut.range) {
             Some(DeletedRange::From(offset)) => self.storage.settle_from(slot, offset),
+            Some(DeletedRange::All(next)) => self.storage.replace(slot, Successor::Empty(next)),
+            Some(DeletedRange::Diverged(at)) => self.storage.replace(slot, Successor::Diverged(at)),
             Some(_) => self.storage.settle(slot),
             None => {}
         }
@@ -64,40 +54,7 @@ impl Partitions {
         let Some(cut) = self.all.get_mut(&slot).and_then(|one| one.cuts.front_mut()) else {
             return;
         };
-        if let Some(restart_state) = &cut.restart_state {
-            let Ok(log) = self.storage.log(slot) else { return };
-            let (image, keeps) = log.restarted(restart_state);
-            let local = log.local_start()..log.watermarks().end().offset;
-            if keeps && !local.is_empty() {
-                let pieces = cut.to_keep.get_or_insert_with(|| KeptRecords::all(log, &image));
-                if let Some(piece) = pieces.pop_front() {
-                    let id = cx.next_effect();
-                    self.keeping.insert(id, slot);
-                    return cx.file(id, FileAction::KeepRecords(piece));
-                }
-                report(LaneNotice::Kept(log.partition(), local), cx);
-            }
-            return self.begin_anew(slot, image, None, cx);
-        }
         match cut.range {
-            DeletedRange::All(next) | DeletedRange::Diverged(next) => {
-                let Ok(log) = self.storage.log(slot) else { return };
-                let (partition, marks) = (log.partition(), log.watermarks());
-                let is_copied_again = log.is_replicated()
-                    && partition != TopicPartition::METADATA
-                    && next.max(marks.log_start()) < marks.end().offset;
-                if is_copied_again && cut.to_keep.replace(VecDeque::new()).is_none() {
-                    let outline = match cut.range {
-                        DeletedRange::Diverged(_) => Outline::diverged(log, next),
-                        _ => Outline::confirmed(log),
-                    };
-                    let change = Quarantine::Dropped(partition, outline.into());
-                    let id = cx.next_effect();
-                    self.keeping.insert(id, slot);
-                    return cx.file(id, FileAction::Quarantine(change));
-                }
-                self.begin_anew(slot, log.starting_at(next), None, cx);
-            }
             DeletedRange::From(offset) => {
                 cut.search = Some(CutSearch::new(offset));
                 self.go_on_cutting(slot, cx);
@@ -112,7 +69,7 @@ impl Partitions {
                     (false, _) => self.fail_cut(slot, ReadError::NotLeader, cx),
                 }
             }
-            DeletedRange::Before(_) | DeletedRange::UnmirroredCheck(_) | DeletedRange::Damaged => {}
+            _ => {}
         }
     }
 
@@ -121,16 +78,9 @@ impl Partitions {
         let Some(partition) = self.all.get_mut(&slot) else { return };
         let (acknowledged, unstored) = (partition.unreplicated_end, partition.unstored_from);
         let Some(cut) = partition.cuts.front_mut() else { return };
-        if matches!(cut.range, DeletedRange::All(_) | DeletedRange::Diverged(_))
-            && cut.to_keep.is_some()
-        {
-            return self.on_settled(slot, cx);
-        }
         let (Some(search), Ok(log)) = (&mut cut.search, self.storage.log(slot)) else { return };
         if let Some(piece) = cut.to_keep.as_mut().and_then(VecDeque::pop_front) {
-            let id = cx.next_effect();
-            self.keeping.insert(id, slot);
-            return cx.file(id, FileAction::KeepRecords(piece));
+            return self.storage.keep(slot, FileAction::KeepRecords(piece), cx);
         }
         let (part, from) = (cut.part, search.offset());
         match search.next(log) {
@@ -166,22 +116,18 @@ impl Partitions {
                         return self.go_on_cutting(slot, cx);
                     }
                 }
-                self.begin_anew(slot, *image, producers, cx);
+                self.storage.cut(slot, *image, producers);
+                self.on_begun(slot, cx);
             }
         }
     }
 
-    /// A log goes on as what it was.
-    fn begin_anew(
-        &mut self,
-        slot: LogSlot,
-        image: LogImage,
-        producers: Option<Rewind>,
-        cx: &mut Context<'_>,
-    ) {
-        let (start, end) = (image.tiered_start.unwrap_or(image.log_start), image.end.offset);
-        self.storage.cut(slot, image, producers);
-        let Some(partition) = self.all.get_mut(&slot) else { return };
+    /// A log has its new image, which the manifest has yet to record.
+    pub(super) fn on_begun(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
+        let (Some(partition), Ok(log)) = (self.all.get_mut(&slot), self.storage.log(slot)) else {
+            return;
+        };
+        let (start, end) = (log.log_start(), log.watermarks().end().offset);
         partition.unreplicated_end = partition.unreplicated_end.min(end);
         if let Some(leader) = partition.replica.leader_mut() {
             leader.on_cut(end, cx.now.instant);
@@ -230,19 +176,14 @@ impl Partitions {
 
     fn end_cut(&mut self, slot: LogSlot, result: Result<Offset, ReadError>, cx: &mut Context<'_>) {
         let Some(partition) = self.all.get_mut(&slot) else { return };
-        let Some(done) = partition.cuts.pop_front() else { return };
+        let Some(done) = partition.cuts.pop_front() else {
+            if self.end_restart(slot, result) {
+                self.take_role(slot, cx);
+            }
+            return;
+        };
         self.start_cut(slot);
         self.deleted(done.part, result, cx);
-    }
-
-    /// A piece of the records that a truncation removes is kept aside, or cannot be.
-    pub(super) fn on_kept(&mut self, slot: LogSlot, outcome: &Outcome, cx: &mut Context<'_>) {
-        // The truncations of a log that is gone or offline have failed already.
-        let Ok(log) = self.storage.log(slot) else { return };
-        let Outcome::Failed(failure) = outcome else { return self.go_on_cutting(slot, cx) };
-        report(LaneNotice::NotKept(log.partition(), *failure), cx);
-        // The follower retries after this error.
-        self.fail_cut(slot, ReadError::OffsetNotAvailable, cx);
     }
 }
 

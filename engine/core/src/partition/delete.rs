@@ -20,12 +20,6 @@ pub(super) struct DeleteCall {
     slots: Vec<LogSlot>,
 }
 
-impl DeleteCall {
-    pub(super) fn new(parts: usize) -> DeleteCall {
-        DeleteCall { answers: Answers::new(parts), slots: Vec::new() }
-    }
-}
-
 /// Somebody who waits for a log to start at an offset, or later.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Deleting {
@@ -40,7 +34,8 @@ impl Partitions {
         parts: &[Deletion],
         cx: &mut Context<'_>,
     ) {
-        self.deletes.insert(call, DeleteCall::new(parts.len()));
+        self.deletes
+            .insert(call, DeleteCall { answers: Answers::new(parts.len()), slots: Vec::new() });
         for (part, deletion) in (0..).zip(parts) {
             if let Err(error) = self.delete((call, part), deletion, cx) {
                 self.deleted((call, part), Err(error), cx);
@@ -68,7 +63,7 @@ impl Partitions {
             | DeletedRange::UnmirroredCheck(_) => self.leads(slot, deletion.partition),
             _ => self.follows(slot, deletion.partition),
         };
-        if !is_allowed {
+        if !is_allowed || self.all[&slot].is_restarting {
             return Err(ReadError::NotLeader);
         }
         let (high, start) = (log.high_watermark_offset(), log.log_start());
@@ -77,7 +72,7 @@ impl Partitions {
             DeletedRange::Damaged => unreachable!("a skip goes to the repairs"),
             DeletedRange::Unmirrored(offset) => {
                 self.check_unmirrored(slot, offset.max(start))?;
-                self.cut(slot, part, DeletedRange::Unmirrored(offset.max(start)), None);
+                self.cut(slot, part, DeletedRange::Unmirrored(offset.max(start)));
                 return Ok(());
             }
             DeletedRange::UnmirroredCheck(offset) => {
@@ -90,7 +85,7 @@ impl Partitions {
                 if !(Offset::ZERO..=HIGHEST_END).contains(&offset) {
                     return Err(ReadError::OutOfRange { start, end: high });
                 }
-                self.cut(slot, part, deletion.range, None);
+                self.cut(slot, part, deletion.range);
                 return Ok(());
             }
         };
@@ -153,6 +148,7 @@ impl Partitions {
 
     /// Who waits for a partition to start elsewhere will not see it.
     pub(super) fn fail_deletes(&mut self, slot: LogSlot, error: ReadError, cx: &mut Context<'_>) {
+        self.end_restart(slot, Err(error));
         let Some(partition) = self.all.get_mut(&slot) else { return };
         let starts = std::mem::take(&mut partition.deleting).into_iter().map(|one| one.part);
         let cuts = std::mem::take(&mut partition.cuts).into_iter().map(|cut| cut.part);

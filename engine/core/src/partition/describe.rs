@@ -9,7 +9,7 @@ use crate::io::remote::RemoteFacts;
 use crate::io::request::{Described, Reply};
 use crate::log::Log;
 use crate::partition::Partitions;
-use crate::replica::{ReplicaCounts, Role};
+use crate::replica::{Leader, ReplicaCounts, Role};
 use crate::storage::LogSlot;
 
 impl Partitions {
@@ -21,7 +21,13 @@ impl Partitions {
             }
             self.all.get(&slot).map_or_else(Default::default, |partition| {
                 let view = self.replication.view(log, &self.placement, cx);
-                (partition.replica.role(), partition.replica.counts(&view))
+                let counts = match self.placement.image().partition(log.partition()) {
+                    Some(state) if partition.replica.is_held() => {
+                        Leader::new(log.partition(), (&state, &[]), view.end, &view).counts(&view)
+                    }
+                    _ => partition.replica.counts(&view),
+                };
+                (partition.replica.role(), counts)
             })
         })
     }

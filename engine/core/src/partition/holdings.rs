@@ -52,7 +52,7 @@ impl Partitions {
             watchers: watchers + self.watched.len() + self.wakes.len(),
             searches: self.searches.waiting(),
             waiters: waiters.sum(),
-            effects: self.looks.len() + self.keeping.len() + self.finds.len(),
+            effects: self.looks.len() + self.finds.len(),
         }
     }
 }

@@ -122,10 +122,6 @@ impl Partitions {
         }
         let leader = self.all.get_mut(&slot).and_then(|one| one.replica.leader_mut());
         let (Some(leader), Ok(log)) = (leader, self.storage.log(slot)) else { return };
-        // Any proposal would release a held leader.
-        if self.replication.held.contains(&log.partition()) {
-            return;
-        }
         let view = self.replication.view(log, &self.placement, cx);
         self.replication.proposals.extend(leader.on_timer(at, &view));
         // The throttle may allow more.
@@ -136,7 +132,7 @@ impl Partitions {
     /// The replicas that the leader's high watermark waits for; `None` unless this replica leads.
     pub(crate) fn maximal_isr(&self, partition: TopicPartition) -> Option<Vec<BrokerId>> {
         match &self.all[&self.online(partition)?].replica {
-            Replica::Idle | Replica::Follower { .. } => None,
+            Replica::Idle | Replica::Held(_) | Replica::Follower { .. } => None,
             Replica::Sole(_) => Some(vec![self.placement.broker()]),
             Replica::Leader(leader) => Some(leader.maximal_isr()),
         }

@@ -145,7 +145,7 @@ impl Partitions {
                 let damage = ranges.find(|one| one.end > window.position.at);
                 let offset = damage.expect("the window begins in a damaged range").from;
                 let offset = offset.max(log.watermarks().log_start());
-                let error = self.damage_error(log.partition(), offset, cx);
+                let error = self.damage_error(look.slot, offset);
                 self.on_search(search, window, Err(error), cx);
             }
             Purpose::Search(search) => self.on_search(search, window, bytes, cx),

@@ -122,6 +122,8 @@ pub(crate) enum PartitionNews {
     SetAside(TopicPartition),
     /// A partition has another role, leader epoch or ISR, or is gone or offline.
     Role(TopicPartition),
+    /// A log has restarted with this end offset, durably, or has failed to.
+    Restarted(TopicPartition, Result<Offset, ReadError>),
     /// Everything is written, as was asked for.
     Stopped(Ticket),
 }
@@ -160,6 +162,8 @@ struct Partition {
     unstored_from: Option<Offset>,
     /// The first is under way.
     cuts: VecDeque<Cut>,
+    /// Whether the storage replaces its log by a restart state. No cut is under way then.
+    is_restarting: bool,
 }
 
 /// All partitions of a shard, and the calls that are not answered.
@@ -182,8 +186,6 @@ pub(crate) struct Partitions {
     wakes_due: Option<Instant>,
     /// Looks at stored bytes that are under way.
     looks: Map<EffectId, Look>,
-    /// Copies of committed records that truncations wait for.
-    keeping: Map<EffectId, LogSlot>,
     /// Jobs that read a batch; the search goes on behind it.
     finds: Map<EffectId, (Search, Position)>,
     /// Who waits for an index.
@@ -215,7 +217,6 @@ impl Partitions {
             wakes: BTreeSet::new(),
             wakes_due: None,
             looks: Map::default(),
-            keeping: Map::default(),
             finds: Map::default(),
             interrupted: BTreeMap::new(),
             searches: Searches::default(),
@@ -269,7 +270,6 @@ impl Partitions {
         self.decided.push_back(PartitionNews::Role(partition));
         self.all.remove(&slot);
         self.forget_remote(partition);
-        self.replication.held.remove(&partition);
         self.storage.remove(slot, cx);
         Some(slot)
     }
@@ -365,6 +365,10 @@ impl Partitions {
                 self.on_started(slot, cx);
             }
             StorageNews::Settled(slot) => self.on_settled(slot, cx),
+            StorageNews::Kept(slot) => self.go_on_cutting(slot, cx),
+            // A follower retries after this error.
+            StorageNews::NotKept(slot) => self.fail_cut(slot, ReadError::OffsetNotAvailable, cx),
+            StorageNews::Emptied(slot) => self.on_begun(slot, cx),
             StorageNews::Cut(slot) => {
                 self.on_cut(slot, cx);
                 return Some(PartitionNews::Reset(slot));
@@ -403,10 +407,6 @@ impl Partitions {
         cx: &mut Context<'_>,
     ) -> Option<Outcome> {
         let outcome = self.storage.on_done(id, outcome, cx)?;
-        if let Some(slot) = self.keeping.remove(&id) {
-            self.on_kept(slot, &outcome, cx);
-            return None;
-        }
         let Some(look) = self.looks.remove(&id) else { return Some(outcome) };
         self.on_look(look, outcome, cx);
         None

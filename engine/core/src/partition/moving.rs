@@ -105,7 +105,6 @@ impl Partitions {
                 self.decided.push_back(PartitionNews::Role(partition));
             }
             self.all.remove(&slot);
-            self.replication.held.remove(&partition);
             self.forget_remote(partition);
             self.storage.depart(slot, cx);
         }

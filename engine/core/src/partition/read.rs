@@ -150,7 +150,7 @@ impl Partitions {
         match epoch {
             Some(known) if known < log.leader_epoch() => Err(ReadError::FencedEpoch),
             Some(known) if known > log.leader_epoch() => Err(ReadError::UnknownEpoch),
-            _ if self.replication.held.contains(&partition) => Err(ReadError::NotLeader),
+            _ if self.all[&slot].replica.is_held() => Err(ReadError::NotLeader),
             _ => Ok((slot, log)),
         }
     }
@@ -409,8 +409,8 @@ impl Partitions {
             (ReadError::Remote, _) if is_follower => Err(ReadError::MovedToRemote),
             // A repair asks the store itself.
             (ReadError::Remote, _) => Err(ReadError::Damaged),
-            (ReadError::Damaged, _) if is_consumer => {
-                Err(self.damage_error(partition, reader.offset(), cx))
+            (ReadError::Damaged, Some(slot)) if is_consumer => {
+                Err(self.damage_error(slot, reader.offset()))
             }
             _ => Err(error),
         };

@@ -1,5 +1,5 @@
 //! Held leaders. The leader of a tiered partition that may lack committed records serves nobody
-//! until it has compared its log with the store. The metadata alone decide who is held.
+//! until it has compared its log with the store. The metadata decide who is held.
 
 use crate::id::{LeaderEpoch, TopicPartition};
 use crate::io::context::Context;
@@ -13,17 +13,11 @@ use crate::partition::Partitions;
 use crate::replica::Role;
 
 impl Partitions {
-    /// Whether this shard's replica is a held leader.
-    pub(crate) fn is_held(&self, partition: TopicPartition) -> bool {
-        self.replication.held.contains(&partition)
-    }
-
     /// Asks the controller to release a held leader, which then gets a new epoch. The request may
     /// be lost, so the caller repeats it.
     pub(crate) fn release_leader(&self, partition: TopicPartition, cx: &mut Context<'_>) {
-        let Role::Leader { epoch } = self.role(partition) else { return };
-        let state = self.placement.image().partition(partition);
-        let Some(state) = state.filter(|_| self.is_held(partition)) else { return };
+        let Role::Held { epoch } = self.role(partition) else { return };
+        let Some(state) = self.placement.image().partition(partition) else { return };
         if !self.replication.is_clustered() {
             return send(TieringCommand::Release(partition, epoch), cx);
         }
@@ -44,7 +38,7 @@ impl Partitions {
         least: LeaderEpoch,
         cx: &mut Context<'_>,
     ) {
-        if let Role::Leader { epoch } = self.role(partition) {
+        if let Role::Held { epoch } = self.role(partition) {
             send(TieringCommand::Hold(vec![LeaderHold { partition, epoch, least }]), cx);
         }
     }

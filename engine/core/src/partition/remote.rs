@@ -104,32 +104,29 @@ impl Partitions {
         })
     }
 
-    /// Whether the last known manifest, of either purpose, has an offset.
-    pub(crate) fn store_has(&self, partition: TopicPartition, offset: Offset) -> bool {
-        let manifest = self.remote_reads().and_then(|reads| reads.manifest(partition));
-        manifest.is_some_and(|one| (one.log.start..one.log.end).contains(&offset))
+    /// Whether the last known manifest, of either purpose, has an offset of a log, or the manifest
+    /// has yet to be read, as after a start.
+    pub(crate) fn store_may_repair(&self, log: &Log, offset: Offset) -> bool {
+        let (partition, image) = (log.partition(), self.placement.image());
+        match self.remote_reads().and_then(|reads| reads.manifest(partition)) {
+            Some(manifest) => (manifest.log.start..manifest.log.end).contains(&offset),
+            None => {
+                let topic = image.topic_by_id(partition.topic);
+                self.store_may_have(log)
+                    && tiered::owner(image).is_some()
+                    && topic.is_some_and(|it| &*it.name != TRANSACTION_STATE)
+            }
+        }
     }
 
     /// The error of a client that has met a damaged offset. Clients retry the error while the store
-    /// has the offset, or the leader has yet to claim its manifest, as after a start.
-    pub(super) fn damage_error(
-        &self,
-        partition: TopicPartition,
-        offset: Offset,
-        cx: &Context<'_>,
-    ) -> ReadError {
-        let log = self.slot(partition).and_then(|slot| self.storage.log(slot).ok());
-        let image = cx.placement.image();
-        let is_unknown = self
-            .remote_reads()
-            .is_some_and(|reads| reads.manifest(partition).is_none())
-            && log.is_some_and(|log| self.store_may_have(log))
-            && tiered::owner(image).is_some()
-            && image.topic_by_id(partition.topic).is_some_and(|it| &*it.name != TRANSACTION_STATE);
-        if is_unknown || self.store_has(partition, offset) {
-            ReadError::Offline
-        } else {
-            ReadError::Damaged
+    /// may have the offset, until the repair has found that the store cannot supply it.
+    pub(super) fn damage_error(&self, slot: LogSlot, offset: Offset) -> ReadError {
+        match self.storage.log(slot) {
+            Ok(log) if self.store_may_repair(log, offset) && !log.is_beyond_repair(offset) => {
+                ReadError::Offline
+            }
+            _ => ReadError::Damaged,
         }
     }
 

@@ -45,8 +45,6 @@ pub(super) struct Replication {
     /// The controller's responses that are not taken in yet, and when they are.
     pub(super) responses: VecDeque<(IsrChange, Result<CommittedIsr, PeerError>)>,
     pub(super) responses_due: Option<Instant>,
-    /// The leaders that wait for the store.
-    pub(super) held: BTreeSet<TopicPartition>,
     report: IsrReport,
     pub(super) presence: Presence,
     pub(super) throttle: Throttle,
@@ -68,7 +66,6 @@ impl Replication {
             proposals: Vec::new(),
             responses: VecDeque::new(),
             responses_due: None,
-            held: BTreeSet::new(),
             report: IsrReport::default(),
             throttle: Throttle::new(
                 "leader.replication.throttled.rate",
@@ -82,21 +79,6 @@ impl Replication {
 
     pub(super) fn is_clustered(&self) -> bool {
         self.settings.is_some()
-    }
-
-    /// Notes whether the metadata hold this replica. Returns whether a hold begins.
-    fn update_hold(
-        &mut self,
-        partition: TopicPartition,
-        leads: bool,
-        placement: &Placement,
-    ) -> bool {
-        // A single node leads without a role.
-        if (leads || !self.is_clustered()) && tiered::is_held(placement.image(), partition) {
-            return self.held.insert(partition);
-        }
-        self.held.remove(&partition);
-        false
     }
 
     pub(super) fn selects_by_rack(&self) -> bool {
@@ -155,13 +137,18 @@ impl Partitions {
     /// The role of this shard's replica of a partition.
     pub(crate) fn role(&self, partition: TopicPartition) -> Role {
         let Some(slot) = self.slot(partition) else { return Role::None };
+        let (replica, replication) = (&self.all[&slot].replica, &self.replication);
         match self.storage.log(slot) {
             Err(_) => Role::None,
             // A single node serves at once, before its sweep has come to every partition.
-            Ok(log) if !self.replication.is_clustered() && self.replication.is_registered => {
+            Ok(log)
+                if !replication.is_clustered()
+                    && replication.is_registered
+                    && !replica.is_held() =>
+            {
                 Role::Leader { epoch: log.leader_epoch() }
             }
-            Ok(_) => self.all[&slot].replica.role(),
+            Ok(_) => replica.role(),
         }
     }
 
@@ -181,14 +168,17 @@ impl Partitions {
     }
 
     /// In a cluster, an adopted log stays at its stored high watermark until it has a role. An
-    /// earlier run or another shard may have acknowledged any of its records.
+    /// earlier run or another shard may have acknowledged any of its records. A single node serves
+    /// without a role, so its hold begins here.
     pub(super) fn resume_replicated(&mut self, slot: LogSlot, partition: TopicPartition) {
-        self.replication.update_hold(partition, false, &self.placement);
-        if self.is_replicated(partition) {
-            let log = self.storage.any_log_mut(slot);
+        let (is_replicated, log) = (self.is_replicated(partition), self.storage.any_log_mut(slot));
+        let own = self.all.get_mut(&slot).expect("it has a log");
+        if is_replicated {
             log.resume_replicated();
-            let held = self.all.get_mut(&slot).expect("it has a log");
-            held.unreplicated_end = log.watermarks().end().offset;
+            own.unreplicated_end = log.watermarks().end().offset;
+        } else if tiered::is_held(self.placement.image(), partition) {
+            own.replica = Replica::Held(log.leader_epoch());
+            self.announce_role(slot);
         }
     }
 
@@ -261,14 +251,15 @@ impl Partitions {
         }
     }
 
-    /// The role that the metadata give a replica.
-    fn assigned_role(&self, log: &Log, cx: &Context<'_>) -> Role {
+    /// The role that the metadata give a replica. A hold lasts until the log has restarted.
+    fn assigned_role(&self, log: &Log, is_restarting: bool, cx: &Context<'_>) -> Role {
         let (placement, partition) = (&self.placement, log.partition());
-        if cx.is_fenced {
+        let is_held = is_restarting || tiered::is_held(placement.image(), partition);
+        let lead = |epoch| if is_held { Role::Held { epoch } } else { Role::Leader { epoch } };
+        if !self.replication.is_clustered() && (is_held || !cx.is_fenced) {
+            return lead(log.leader_epoch());
+        } else if cx.is_fenced {
             return Role::None;
-        }
-        if !self.replication.is_clustered() {
-            return Role::Leader { epoch: log.leader_epoch() };
         }
         let (image, broker) = (placement.image(), placement.broker());
         let is_current = image.broker(broker).is_some_and(|one| one.epoch == cx.broker_epoch);
@@ -280,50 +271,48 @@ impl Partitions {
         if !is_current || !is_hosted || leader == BrokerId::NONE || epoch < log.leader_epoch() {
             return Role::None;
         }
-        if leader == broker { Role::Leader { epoch } } else { Role::Follower { leader, epoch } }
+        if leader == broker { lead(epoch) } else { Role::Follower { leader, epoch } }
     }
 
-    fn take_role(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
+    pub(super) fn take_role(&mut self, slot: LogSlot, cx: &mut Context<'_>) {
         // With a new role or config, the high watermark may wait for the disk.
         self.storage.end_delay(slot, cx.now);
-        let (Some(held), Ok(log)) = (self.all.get(&slot), self.storage.log(slot)) else { return };
-        let (partition, before) = (log.partition(), held.replica.role());
+        let (Some(own), Ok(log)) = (self.all.get(&slot), self.storage.log(slot)) else { return };
+        let (partition, before) = (log.partition(), own.replica.role());
         if partition == TopicPartition::METADATA {
             return;
         }
-        let mut role = self.assigned_role(log, cx);
+        let mut role = self.assigned_role(log, own.is_restarting, cx);
         if matches!(role, Role::Follower { .. }) && self.storage.is_leaving(slot) {
             // Its log refuses batches until the next shard has it.
             role = Role::None;
         }
         // An epoch starts at the log end, which must not move for an earlier role any more.
+        let is_cutting = own.is_restarting || !own.cuts.is_empty();
         let must_wait = match (before, role) {
-            (Role::None | Role::Follower { .. }, Role::Leader { .. }) => {
-                let is_busy = !held.cuts.is_empty() || !held.parked.is_empty();
-                is_busy || awaits_mirror_config(log, &self.placement)
+            (Role::None | Role::Follower { .. }, Role::Leader { .. } | Role::Held { .. }) => {
+                is_cutting || !own.parked.is_empty() || awaits_mirror_config(log, &self.placement)
             }
-            (Role::None, Role::Follower { .. }) => !held.cuts.is_empty(),
+            (Role::None, Role::Follower { .. }) => is_cutting,
             _ => false,
         };
         if must_wait && self.replication.is_clustered() {
             role = Role::None;
             self.replication.timers.insert((cx.now.instant.plus_ms(RETRY_MS), slot));
         }
-        let leads = matches!(role, Role::Leader { .. });
-        let is_newly_held = self.replication.update_hold(partition, leads, &self.placement);
-        let has_new_state = self.set_role(slot, (before, role), cx) || is_newly_held;
+        let has_new_state = self.set_role(slot, (before, role), cx);
         match (before, role) {
-            _ if is_newly_held || !leads && matches!(before, Role::Leader { .. }) => {
+            // A parked follower may have lost its replica.
+            _ if before == role && has_new_state => self.wake_followers(slot),
+            _ if before == role => self.reconsider_followers(slot),
+            (_, Role::Held { .. })
+            | (Role::Leader { .. } | Role::Held { .. }, Role::None | Role::Follower { .. }) => {
                 self.fail_waiters(slot, &AppendError::NotLeader, cx);
-                // A held leader's restart continues, since only its end reopens the log.
                 let deleting = &mut self.all.get_mut(&slot).expect("it has a log").deleting;
                 for one in std::mem::take(deleting) {
                     self.deleted(one.part, Err(ReadError::NotLeader), cx);
                 }
             }
-            // A parked follower may have lost its replica.
-            _ if before == role && has_new_state => self.wake_followers(slot),
-            _ if before == role => self.reconsider_followers(slot),
             (Role::Leader { .. }, Role::Leader { .. }) => {
                 self.fail_coordinator(slot, cx);
                 self.wake_watchers(slot);
@@ -349,7 +338,7 @@ impl Partitions {
         let log = self.storage.any_log_mut(slot);
         let replica = &mut self.all.get_mut(&slot).expect("it has a log").replica;
         let (partition, is_clustered) = (log.partition(), self.replication.is_clustered());
-        let Role::Leader { epoch } = role else {
+        let Some(epoch) = role.led_epoch() else {
             if before != role {
                 log.set_replicated(is_clustered);
                 *replica = Replica::Idle;
@@ -366,7 +355,14 @@ impl Partitions {
             log.inherit_purged(Offset::ZERO);
         }
         let state = self.placement.image().partition(partition);
-        let Some(state) = state.filter(|state| is_clustered && state.replicas.len() > 1) else {
+        let state = state.filter(|state| is_clustered && state.replicas.len() > 1);
+        if let Role::Held { .. } = role {
+            // With other replicas, it commits nothing before its release.
+            log.set_replicated(state.is_some());
+            *replica = Replica::Held(epoch);
+            return false;
+        }
+        let Some(state) = state else {
             let had_followers = replica.leader_mut().is_some();
             let was_replicated = log.is_replicated();
             *replica = Replica::Sole(epoch);

@@ -1,16 +1,12 @@
 //! The changes that tiered storage makes to a partition's log. No start passes the high watermark.
 //! A log that is being truncated or moved ignores a new start, so the caller repeats it.
 
-use crate::id::{CallId, Now, Offset, TopicPartition};
-use crate::io::context::Context;
-use crate::io::message::OwnerCall;
-use crate::io::request::DeletedRange;
+use crate::id::{Now, Offset, TopicPartition};
 use crate::limits::HIGHEST_END;
 use crate::log::{Log, ReadError, RestartState};
-use crate::partition::Partitions;
-use crate::partition::delete::DeleteCall;
+use crate::partition::{PartitionNews, Partitions};
 use crate::remote::manifest::RemoteLog;
-use crate::storage::LogSlot;
+use crate::storage::{LogSlot, Successor};
 
 impl Partitions {
     /// See [`Log::delete_before`].
@@ -35,29 +31,30 @@ impl Partitions {
         }
     }
 
-    /// Replaces a log by an empty one with this state, in one manifest append. This shard
-    /// then gets `Answer::Delete` with the new log end offset.
-    pub(crate) fn restart_log(
-        &mut self,
-        partition: TopicPartition,
-        restart_state: RestartState,
-        cx: &mut Context<'_>,
-    ) -> CallId {
-        let call = OwnerCall { from: cx.shard, id: cx.next_call() };
-        self.deletes.insert(call, DeleteCall::new(1));
-        let slot = self.slot(partition).ok_or(ReadError::UnknownPartition).and_then(|slot| {
-            self.storage.log(slot)?;
-            if !(Offset::ZERO..=HIGHEST_END).contains(&restart_state.end) {
-                return Err(ReadError::OutOfRange { start: Offset::ZERO, end: HIGHEST_END });
-            }
-            if self.storage.is_leaving(slot) { Err(ReadError::Moved) } else { Ok(slot) }
-        });
-        let range = DeletedRange::All(restart_state.end);
-        match slot {
-            Ok(slot) => self.cut(slot, (call, 0), range, Some(Box::new(restart_state))),
-            Err(error) => self.deleted((call, 0), Err(error), cx),
+    /// Replaces a log by an empty one with this state, whatever roles it gets meanwhile.
+    /// [`PartitionNews::Restarted`] follows.
+    pub(crate) fn restart_log(&mut self, partition: TopicPartition, state: RestartState) {
+        let is_valid = (Offset::ZERO..=HIGHEST_END).contains(&state.end);
+        let Some(slot) = self.slot(partition).filter(|at| is_valid && self.takes_changes(*at))
+        else {
+            let refusal = Err(ReadError::OffsetNotAvailable);
+            return self.decided.push_back(PartitionNews::Restarted(partition, refusal));
+        };
+        self.all.get_mut(&slot).expect("it has a log").is_restarting = true;
+        self.storage.replace(slot, Successor::Restart(Box::new(state)));
+    }
+
+    /// Returns whether the log was restarting.
+    pub(super) fn end_restart(&mut self, slot: LogSlot, result: Result<Offset, ReadError>) -> bool {
+        let was_restarting =
+            self.all.get_mut(&slot).is_some_and(|one| std::mem::take(&mut one.is_restarting));
+        if was_restarting {
+            // A follower must hear first if its log is gone.
+            self.announce_role(slot);
+            let partition = self.storage.partition_of(slot);
+            self.decided.push_back(PartitionNews::Restarted(partition, result));
         }
-        call.id
+        was_restarting
     }
 
     /// Whether the log takes changes now.

@@ -11,7 +11,7 @@ use crate::metadata::image::{
     GROUP_VERSION, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSIONS, SHARE_VERSION,
     STREAMS_VERSION, TRANSACTION_VERSION,
 };
-use crate::metadata::record::{BrokerId, LeaderRecovery};
+use crate::metadata::record::{BrokerId, HoldReason, LeaderRecovery};
 use crate::metadata::snapshot::Snapshot;
 use crate::metadata::{Image, Record};
 use crate::quorum::draft::Draft;
@@ -145,7 +145,7 @@ impl Foundation {
             state.leader_epoch = LeaderEpoch(leap(state.leader_epoch.0));
             state.partition_epoch = leap(state.partition_epoch);
             if tiered::has_remote_log(image, state.topic) {
-                state.recovery = LeaderRecovery::Recovering;
+                state.recovery = LeaderRecovery::Held(HoldReason::LostQuorum);
             }
             Some(Record::Partition(state))
         });

@@ -212,9 +212,10 @@ impl Repairs {
         }
         let is_damaged = log.is_ok_and(|log| log.damage().next().is_some());
         let has_store = log.is_ok_and(|log| partitions.store_may_have(log));
-        // Without another replica, an attempt is futile until the store has a damaged offset.
+        // Without another replica, an attempt is futile unless the store may have a damaged offset.
         let is_stored = log.is_ok_and(|log| {
-            log.damage().any(|one| partitions.store_has(partition, one.from.max(log.local_start())))
+            log.damage()
+                .any(|one| partitions.store_may_repair(log, one.from.max(log.local_start())))
         });
         if self.report(slot, log, cx) || (log.is_ok() && !is_damaged) {
             // A follower whose truncation has failed, or a coordinator, tries again.
@@ -319,6 +320,11 @@ impl Repairs {
         if let Some(obstacle) = &case.blocked {
             if !was_blocked {
                 cx.notice(Notice::Repair(partition, RepairNotice::Blocked(obstacle.clone())));
+            }
+            if let Obstacle::NoCopy(offset) | Obstacle::Compacted(offset) = *obstacle
+                && let Ok(log) = storage.log_mut(slot)
+            {
+                log.note_beyond_repair(offset);
             }
             if storage.log(slot).is_ok_and(|log| needs_rebuild(log, obstacle, cx)) {
                 storage.fail_log(slot, cx);

@@ -467,7 +467,7 @@ impl Leader {
         covering.max_by_key(|one| (one.offset(), one.caught_up_at)).map(|follower| follower.id)
     }
 
-    pub(super) fn counts(&self, view: &View<'_>) -> ReplicaCounts {
+    pub(crate) fn counts(&self, view: &View<'_>) -> ReplicaCounts {
         let unknown = |follower: &Progress| if follower.is_in_isr { view.high } else { view.start };
         let offsets = self.followers.iter().map(|one| one.offset().unwrap_or_else(|| unknown(one)));
         ReplicaCounts {

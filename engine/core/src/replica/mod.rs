@@ -33,6 +33,8 @@ pub(crate) enum Replica {
     Sole(LeaderEpoch),
     /// Leads other replicas.
     Leader(Box<Leader>),
+    /// Is the leader, but has no followers and no clients yet.
+    Held(LeaderEpoch),
     /// Follows.
     Follower {
         leader: BrokerId,
@@ -48,12 +50,17 @@ impl Replica {
             Replica::Idle => Role::None,
             Replica::Sole(epoch) => Role::Leader { epoch },
             Replica::Leader(ref leader) => Role::Leader { epoch: leader.epoch() },
+            Replica::Held(epoch) => Role::Held { epoch },
             Replica::Follower { leader, epoch, .. } => Role::Follower { leader, epoch },
         }
     }
 
     pub(crate) fn leads(&self) -> bool {
         matches!(self, Replica::Sole(_) | Replica::Leader(_))
+    }
+
+    pub(crate) fn is_held(&self) -> bool {
+        matches!(self, Replica::Held(_))
     }
 
     pub(crate) fn leader_mut(&mut self) -> Option<&mut Leader> {
@@ -67,7 +74,7 @@ impl Replica {
     /// The high watermark that the replicas' progress allows; never below the current one.
     pub(crate) fn high_watermark(&self, view: &View<'_>) -> Offset {
         match self {
-            Replica::Idle | Replica::Sole(_) => view.high,
+            Replica::Idle | Replica::Held(_) | Replica::Sole(_) => view.high,
             Replica::Leader(leader) => leader.high_watermark(view),
             Replica::Follower { leaders_high, .. } => {
                 view.durable.min(*leaders_high).max(view.high)
@@ -77,7 +84,7 @@ impl Replica {
 
     pub(crate) fn counts(&self, view: &View<'_>) -> ReplicaCounts {
         match self {
-            Replica::Idle | Replica::Follower { .. } => ReplicaCounts::default(),
+            Replica::Idle | Replica::Held(_) | Replica::Follower { .. } => ReplicaCounts::default(),
             Replica::Sole(_) => ReplicaCounts::SOLE,
             Replica::Leader(leader) => leader.counts(view),
         }

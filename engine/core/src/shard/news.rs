@@ -89,6 +89,9 @@ impl Shard {
                     watch.on_role(partition, &self.partitions, cx);
                 }
             }
+            PartitionNews::Restarted(partition, result) => {
+                self.lanes.on_restarted(partition, result, &mut self.partitions, cx);
+            }
             PartitionNews::Stopped(ticket) => {
                 // Other shards may take longer; what a timer appended meanwhile would be flushed
                 // by nobody.

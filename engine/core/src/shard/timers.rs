@@ -55,7 +55,7 @@ impl Shard {
         self.dead_letters.on_tick(cx);
         self.lanes.on_tick(&mut self.partitions, cx);
         self.apply_piece(cx);
-        self.sealer.on_tick(&self.partitions, cx);
+        self.sealer.on_tick(&self.partitions, &self.tierer, cx);
         self.tierer.on_tick(&mut self.partitions, cx);
         self.repairs.on_tick(&mut self.partitions, cx);
         self.registering.on_tick(self.partitions.storage().is_out_of_space(), cx);

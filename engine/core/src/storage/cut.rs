@@ -110,7 +110,10 @@ impl Storage {
         for slot in first {
             let health = self.logs.get(&slot).map(|stored| stored.health);
             let is_settled = health == Some(Health::Online) && self.is_settled(slot);
-            if is_settled {
+            if is_settled && self.logs[&slot].replacing.is_some() && !self.is_offline() {
+                self.logs.get_mut(&slot).expect("it is settled").cutting = Cutting::Settled;
+                self.go_on_replacing(slot, cx);
+            } else if is_settled {
                 self.set_settled(slot);
             } else if health == Some(Health::Online) {
                 if self.may_write_segment() {

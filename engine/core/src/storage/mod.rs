@@ -6,7 +6,7 @@
 //! - `direct`: what goes past the journal
 //! - `flusher`: from memory into segments; `release`: then the journal is free again
 //! - `index`: what index files have, for readers
-//! - `deletion`: records that go from the start of a log; `cut`: from its end
+//! - `deletion`: records that go from the start of a log; `cut`: from its end; `replace`: all
 //! - `erasure`: old copies of records in the journal and in recycled files; `spent_rescues`
 //! - `turnover`: logs with very many producers
 //! - `removal`: logs that leave, and may return
@@ -64,6 +64,7 @@ mod reading;
 mod release;
 mod removal;
 mod repair;
+mod replace;
 pub(crate) mod reserve;
 mod retention;
 mod retention_report;
@@ -108,6 +109,7 @@ use move_out::Departures;
 use operation::{Operation, Pending};
 use overwrites::RefusedOverwrites;
 use removal::Departed;
+use replace::Replacing;
 use retention::Expiry;
 use suspects::Suspects;
 use transfers::Transfers;
@@ -116,6 +118,7 @@ use turnover::Turnover;
 pub(crate) use append::{Admission, Appending, Source};
 pub(crate) use memory::{CACHING_STEPS, Share, caching_step};
 pub(crate) use move_out::Readiness;
+pub(crate) use replace::Successor;
 
 /// A log's number within its shard. Numbers of deleted ones are not used again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -130,7 +133,13 @@ pub(crate) enum StorageNews {
     Started(LogSlot),
     /// A log has nothing under way, and takes no batches.
     Settled(LogSlot),
-    /// A log is cut, and takes batches again.
+    /// Records that a truncation removes are kept aside.
+    Kept(LogSlot),
+    /// Those of a truncation or a replacement cannot be. The log stays settled.
+    NotKept(LogSlot),
+    /// A log is replaced, which the manifest has yet to record.
+    Emptied(LogSlot),
+    /// A log is cut or replaced, and takes batches again.
     Cut(LogSlot),
     /// In a cluster, a log takes no batches, as its move is about to end.
     Paused(LogSlot),
@@ -163,6 +172,7 @@ struct Stored {
     health: Health,
     rescue: Rescue,
     cutting: Cutting,
+    replacing: Option<Box<Replacing>>,
     /// The share to which its unflushed bytes are charged.
     share: Share,
     /// Whether it is among those that the next commit takes from.
@@ -327,6 +337,7 @@ impl Storage {
             health,
             rescue: Rescue::None,
             cutting: Cutting::No,
+            replacing: None,
             share: Share::Leaders,
             queued: Queued::No,
             evictable: None,
@@ -418,6 +429,7 @@ impl Storage {
                     self.with_arrivals(|moves, view| moves.on_arriving(of, &outcome, view, cx));
                 self.act_for_arrival(action, cx);
             }
+            Operation::Keeping(slot) => self.on_kept(slot, &outcome, cx),
             Operation::Removal(partition) => self.on_removal(partition),
             // A job, whose end is told otherwise.
             Operation::Copying(_) | Operation::Nothing => {}
@@ -438,6 +450,7 @@ impl Storage {
             Operation::Barrier => ("a barrier's end", None),
             Operation::Manifest => ("a manifest's end", None),
             Operation::Rescue(slot) => ("a rescue file's end", Some(*slot)),
+            Operation::Keeping(slot) => ("records kept aside", Some(*slot)),
             Operation::LastBlock(slot) => ("a last block", Some(*slot)),
             Operation::Copying(slot) => ("a batch copied", Some(*slot)),
             Operation::Index { slot, .. } => ("an index", Some(*slot)),

@@ -53,6 +53,8 @@ pub(super) enum Operation {
     Arriving(TopicPartition),
     /// The directory of a replica that may return.
     Removal(TopicPartition),
+    /// Records that a log is about to lose are kept aside.
+    Keeping(LogSlot),
     /// Nothing depends on it.
     Nothing,
 }

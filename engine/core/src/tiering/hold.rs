@@ -1,6 +1,6 @@
 //! Brings a leader that may lack committed records up to the store, before it serves.
 
-use crate::id::Instant;
+use crate::id::{Instant, Offset};
 use crate::io::effect::Notice;
 use crate::io::message::{Call, Message};
 use crate::io::notice::remote::{RemoteNotice, Stall};
@@ -28,7 +28,7 @@ pub(super) struct HeldLeader {
     receiver: Receiver,
     state: Option<EndState>,
     listing: Listing,
-    /// A restart or an append. The log tells whether it has succeeded.
+    /// An append of markers. The log tells whether it has succeeded.
     call: Receiver,
     next_call: Instant,
     next_release: Instant,
@@ -53,36 +53,37 @@ impl HeldLeader {
         }
         let has_open = log.producers().oldest_open().is_some_and(|(first, _)| first < remote.end);
         // A mirror's source ends its transactions.
-        if is_same && (!has_open || log.config().is_mirrored) && !seal_awaits_store(log) {
+        if is_same && (!has_open || log.config().is_mirrored) && !seal_awaits_store(log, remote.end)
+        {
             return Ok(());
         }
         if self.state.is_none() {
             self.state = Some(read_state(&mut self.receiver, remote.objects.last(), v)?);
         }
         let state = self.state.as_ref().expect("the state has been read");
-        let call = if is_same {
+        if is_same {
             let markers = markers(state, remote, v);
             if markers.is_empty() {
                 return Ok(());
             }
             let call = v.cx.next_call();
             v.cx.send(v.cx.shard, Message::Call(call, Call::Append(markers)));
-            call
+            self.call = v.await_call(call);
         } else {
             let keeps_records = keeps_records(&mut self.listing, remote, verdict, v)?;
             let restart_state = restart_state(state, remote, keeps_records, v)?;
             if self.next_call == Instant::default() {
                 v.cx.notice(Notice::Remote(v.partition, RemoteNotice::Restarted(remote.end)));
             }
-            v.partitions.restart_log(v.partition, restart_state, v.cx)
-        };
-        (self.call, self.next_call) = (v.await_call(call), v.now().plus_ms(POLL_MS));
-        Err(Halt::Wait)
+            v.partitions.restart_log(v.partition, restart_state);
+        }
+        self.next_call = v.now().plus_ms(POLL_MS);
+        v.wait_until(self.next_call)
     }
 
-    /// For a leader that serves, and whose topic was still mirrored when its log restarted.
+    /// For a leader that serves, and whose topic was still mirrored when it was held.
     pub(super) fn end_copied(&mut self, remote: &RemoteLog, v: &mut Visit<'_, '_>) -> Step<()> {
-        match self.call.is_idle() && !seal_awaits_store(v.log()) {
+        match self.call.is_idle() && !seal_awaits_store(v.log(), remote.end) {
             true => Ok(()),
             false => self.catch_up(remote, Verdict::Same(None), v),
         }
@@ -98,14 +99,15 @@ impl HeldLeader {
     }
 }
 
-/// Whether a sealed log has a copied transaction open that begins in the store. The log has then
-/// lost its marker, and the store's readers already go by the outcome that the last object states.
-pub(crate) fn seal_awaits_store(log: &Log) -> bool {
-    let local_start = log.watermarks().log_start();
+/// Whether a sealed log has a copied transaction open that begins in the store, whose objects end
+/// at `stored_end`. The log has then lost its marker, and the store's readers already go by the
+/// outcome that the last object states.
+pub(crate) fn seal_awaits_store(log: &Log, stored_end: Offset) -> bool {
+    let stored_end = if log.has_remote() { stored_end.max(log.local_start()) } else { stored_end };
     let oldest = log.producers().oldest_open();
     !log.config().is_mirrored
-        && log.has_remote()
-        && oldest.is_some_and(|(first, open)| first < local_start && open.producer.is_mirrored())
+        && log.is_tiered()
+        && oldest.is_some_and(|(first, open)| first < stored_end && open.producer.is_mirrored())
 }
 
 /// Whether the local records of a log that restarts may be the only copy.
@@ -141,14 +143,15 @@ fn restart_state(
 }
 
 /// For the transactions that are open in the log, and whose outcome the last object has. A copied
-/// one that begins below the local start is aborted if it has none.
+/// one that begins in the store is aborted if it has none.
 fn markers(state: &EndState, remote: &RemoteLog, v: &Visit<'_, '_>) -> Vec<Append> {
+    let stored_end = remote.end.max(v.local_start());
     let markers = v.log().producers().iter().filter_map(|producer| {
         let first = producer.open?;
         let mut outcomes = state.open.iter().filter(|_| first < remote.end);
         let end = match outcomes.find(|outcome| outcome.producer == producer.id) {
             Some(outcome) => outcome.marker.end,
-            None if producer.id.is_mirrored() && first < v.local_start() => TransactionEnd::Aborted,
+            None if producer.id.is_mirrored() && first < stored_end => TransactionEnd::Aborted,
             None => return None,
         };
         let marker = Marker { end, coordinator_epoch: producer.coordinator_epoch.max(0) };

@@ -155,7 +155,8 @@ impl Leader {
     }
 
     fn end_copied(&mut self, v: &mut Visit<'_, '_>) -> Step<()> {
-        self.writer.manifest().map_or(Ok(()), |one| self.hold.end_copied(&one.log, v))
+        let manifest = self.writer.manifest().filter(|_| self.agrees());
+        manifest.map_or(Ok(()), |one| self.hold.end_copied(&one.log, v))
     }
 
     fn agrees(&self) -> bool {

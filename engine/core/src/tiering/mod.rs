@@ -107,12 +107,11 @@ impl Tierer {
             (all.storage().log(slot).ok()?, self.has_store.then(|| self.pool.limits()));
         let (policy, role) = (Policy::of(log, cx.placement.image(), store)?, all.role(of));
         let has_duties = match role {
-            Role::Leader { .. } => true,
+            Role::Leader { .. } | Role::Held { .. } => true,
             Role::Follower { .. } => log.is_tiered(),
             Role::None => false,
         };
-        let (version, is_held) = (log.version(), all.is_held(of));
-        has_duties.then_some(Tenure { slot, version, role, is_held, policy })
+        has_duties.then_some(Tenure { slot, version: log.version(), role, policy })
     }
 
     /// Creates, replaces or drops a partition's state, so that it fits the log.
@@ -158,7 +157,7 @@ impl Tierer {
         let topic = cx.placement.image().topic_by_id(partition.topic);
         let epoch = partitions.storage().log(slot).map(Log::leader_epoch);
         let is_current = topic.is_some_and(|topic| tiered::is_tiered(topic) == policy.is_tiered)
-            && !matches!(role, Role::Leader { epoch: led } if Ok(led) != epoch);
+            && role.led_epoch().is_none_or(|led| Ok(led) == epoch);
         if cx.is_fenced || !is_current || !partitions.takes_changes(slot) {
             return self.schedule(partition, cx.now.instant.plus_ms(POLL_MS));
         }
@@ -302,8 +301,9 @@ impl Tierer {
         for replicas in stalled.into_values() {
             findings.add_all(replicas.into_iter().map(|(partition, replica)| {
                 let topic = cx.placement.image().topic_by_id(partition.topic);
-                let finding = replica.finding(partition, topic.map_or("TOPIC", |one| &one.name));
-                finding.expect("the replica has stalled")
+                replica
+                    .finding(partition, topic.map(|one| &**one))
+                    .expect("the replica has stalled")
             }));
         }
         findings.add_all(late.into_iter().map(|(partition, (problem, remedy))| {

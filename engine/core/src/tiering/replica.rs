@@ -6,6 +6,7 @@ use crate::io::notice::remote::Stall;
 use crate::io::remote::RemoteFacts;
 use crate::io::role::Role;
 use crate::log::Log;
+use crate::metadata::image::Topic;
 use crate::position::LogVersion;
 use crate::storage::LogSlot;
 use crate::tiered;
@@ -24,7 +25,6 @@ pub(super) struct Tenure {
     pub(super) slot: LogSlot,
     pub(super) version: LogVersion,
     pub(super) role: Role,
-    pub(super) is_held: bool,
     pub(super) policy: Policy,
 }
 
@@ -45,8 +45,8 @@ pub(super) struct Replica {
 impl Replica {
     pub(super) fn new(tenure: Tenure) -> Replica {
         let duties = match tenure.role {
-            Role::Leader { .. } => Duties::Leader(Box::default()),
-            _ => Duties::Follower(Box::default()),
+            Role::Leader { .. } | Role::Held { .. } => Duties::Leader(Box::default()),
+            Role::Follower { .. } | Role::None => Duties::Follower(Box::default()),
         };
         Replica { tenure, duties, troubles: Troubles::default(), next_round: Instant(0) }
     }
@@ -150,21 +150,29 @@ impl Replica {
     /// The kind of its finding, if it has one.
     pub(super) fn finding_kind(&self) -> Option<&'static str> {
         Some(match self.stall()? {
-            _ if self.tenure.is_held => "remote_recovery_stalled",
+            _ if matches!(self.tenure.role, Role::Held { .. }) => "remote_recovery_stalled",
             Stall::Store(..) | Stall::Unreadable(_) => "remote_upload_stalled",
             Stall::Foreign | Stall::Fenced(_) | Stall::Diverged(_) => "remote_conflict",
             Stall::Uncovered(_) | Stall::Object(..) => "remote_data_missing",
         })
     }
 
-    pub(super) fn finding(&self, partition: TopicPartition, topic: &str) -> Option<Finding> {
+    pub(super) fn finding(
+        &self,
+        partition: TopicPartition,
+        topic: Option<&Topic>,
+    ) -> Option<Finding> {
         let (kind, stall) = (self.finding_kind()?, self.stall()?);
-        let effect = match self.tenure.is_held {
-            true => "the leader serves no client until it has compared its log with the store",
-            false => "uploads or deletions wait",
-        };
-        let mut remedy = stall.remedy(topic, partition.index.0);
-        if self.tenure.is_held {
+        let mut effect = "uploads or deletions wait".to_owned();
+        let mut remedy = stall.remedy(topic.map_or("TOPIC", |one| &one.name), partition.index.0);
+        if let Role::Held { .. } = self.tenure.role
+            && let Some(state) = topic.and_then(|one| one.partition(partition.index))
+        {
+            effect = format!(
+                "after {}, the leader serves no client until it has compared its log with the \
+                 store",
+                state.recovery.cause()
+            );
             remedy += "; turning the topic's tiering off ends the wait, and deletes its history";
         }
         Some(Finding::fault(kind, format!("{effect}: {stall}"), remedy).of(partition))

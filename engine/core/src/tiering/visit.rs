@@ -7,6 +7,7 @@ use crate::io::context::Context;
 use crate::io::event::Event;
 use crate::io::notice::remote::Stall;
 use crate::io::remote::RemoteLimits;
+use crate::io::role::Role;
 use crate::log::Log;
 use crate::partition::Partitions;
 use crate::position::mix;
@@ -89,7 +90,7 @@ impl Visit<'_, '_> {
     }
 
     pub(super) fn is_held(&self) -> bool {
-        self.partitions.is_held(self.partition)
+        matches!(self.partitions.role(self.partition), Role::Held { .. })
     }
 
     pub(super) fn wake_at(&mut self, at: Instant) {

@@ -7,7 +7,7 @@ use crate::id::{TopicId, TopicPartition};
 use crate::metadata::command::Cordoned;
 use crate::metadata::holds;
 use crate::metadata::image::Image;
-use crate::metadata::record::{DirectoryId, PartitionChange, Record};
+use crate::metadata::record::{DirectoryId, HoldReason, LeaderRecovery, PartitionChange, Record};
 
 /// Directories that take partitions, with how many they have.
 pub(super) struct Directories {
@@ -82,7 +82,7 @@ impl Directories {
             let mut change = PartitionChange { directories, ..PartitionChange::of(topic, index) };
             // Without a target the partition has lost its directory, and starts empty.
             if to.is_none() {
-                holds::mark(image, &mut change);
+                holds::mark(image, &mut change, LeaderRecovery::Held(HoldReason::LostFiles));
             }
             Record::PartitionChange(change)
         });

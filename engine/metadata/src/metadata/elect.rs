@@ -6,7 +6,7 @@
 use crate::id::{LeaderEpoch, TopicPartition};
 use crate::metadata::image::{Image, tiered};
 use crate::metadata::placer::first_state;
-use crate::metadata::record::{Broker, LeaderRecovery, PartitionChange, Record};
+use crate::metadata::record::{Broker, PartitionChange, Record};
 
 /// A record for each partition that exists.
 pub(super) fn decide(
@@ -38,7 +38,7 @@ fn next_epoch(
     state.leader_epoch = epochs.leader.next().max(least);
     state.partition_epoch = epochs.partition.saturating_add(1);
     if tiered::is_held(image, partition) {
-        state.recovery = LeaderRecovery::Recovering;
+        state.recovery = topic.state(index).recovery;
     }
     Some(Record::Partition(state))
 }

@@ -1,14 +1,16 @@
 //! The records that hold and release the leader of a tiered partition. A held leader may lack
-//! records that the store has. The mark is Kafka's leader recovery state (KIP-704).
+//! records that the store has. The mark is the partition's [`LeaderRecovery`].
 
 use crate::id::{LeaderEpoch, TopicPartition};
 use crate::metadata::image::{Image, Topic, tiered};
-use crate::metadata::record::{BrokerId, LeaderRecovery, PartitionChange, PartitionRecord, Record};
+use crate::metadata::record::{
+    BrokerId, HoldReason, LeaderRecovery, PartitionChange, PartitionRecord, Record,
+};
 
 /// Makes a change hold the leader, if the partition is tiered.
-pub fn mark(image: &Image, change: &mut PartitionChange) {
+pub fn mark(image: &Image, change: &mut PartitionChange, recovery: LeaderRecovery) {
     if tiered::has_remote_log(image, change.topic) {
-        change.replicas.get_or_insert_default().recovery = Some(LeaderRecovery::Recovering);
+        change.replicas.get_or_insert_default().recovery = Some(recovery);
     }
 }
 
@@ -22,7 +24,11 @@ pub(super) fn hold(
 ) -> Option<Record> {
     let mut state = next_epoch(image, partition, epoch)?;
     state.leader_epoch = state.leader_epoch.max(least);
-    state.recovery = LeaderRecovery::Recovering;
+    if least == LeaderEpoch(0) {
+        state.recovery = LeaderRecovery::Held(HoldReason::Reclaimed);
+    } else if !state.recovery.is_recovering() {
+        state.recovery = LeaderRecovery::Held(HoldReason::LostFiles);
+    }
     tiered::has_remote_log(image, partition.topic).then_some(Record::Partition(state))
 }
 
@@ -30,8 +36,12 @@ pub(super) fn hold(
 #[must_use]
 pub fn release(image: &Image, partition: TopicPartition, epoch: LeaderEpoch) -> Option<Record> {
     let mut state = next_epoch(image, partition, epoch)?;
-    state.recovery = LeaderRecovery::Recovered;
+    state.recovery = released(&state.replicas);
     tiered::is_held(image, partition).then_some(Record::Partition(state))
+}
+
+fn released(replicas: &[BrokerId]) -> LeaderRecovery {
+    if replicas.len() > 1 { LeaderRecovery::Released } else { LeaderRecovery::Recovered }
 }
 
 /// No other replica stays eligible, since only the leader's log is compared with the store.
@@ -58,11 +68,9 @@ fn next_epoch(
 /// and a hold ends with a new epoch.
 pub(super) fn clear_marks(topic: &Topic) -> impl Iterator<Item = Record> {
     topic.partitions_from(0).filter_map(|partition| {
-        let state = topic
-            .partition(partition.index)
-            .filter(|it| it.recovery == LeaderRecovery::Recovering)?;
+        let state = topic.partition(partition.index).filter(|it| it.recovery.is_recovering())?;
         let mut change = PartitionChange::of(topic.id, partition.index);
-        change.replicas.get_or_insert_default().recovery = Some(LeaderRecovery::Recovered);
+        change.replicas.get_or_insert_default().recovery = Some(released(state.replicas));
         change.leader = tiered::is_tiered(topic).then_some(state.leader);
         Some(Record::PartitionChange(change))
     })

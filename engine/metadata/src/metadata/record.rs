@@ -9,6 +9,7 @@ mod any;
 mod change;
 mod hidden;
 mod quota;
+mod recovery;
 pub(super) mod table;
 
 use std::fmt;
@@ -27,6 +28,8 @@ use any::{FRAME_VERSION, read_header};
 pub use change::{PartitionChange, ReplicaChange};
 pub use hidden::{HIDDEN, Hidden, is_secret_config};
 pub use quota::{ClientQuotaRecord, QuotaEntity, QuotaValue};
+use recovery::TAG_DETAIL;
+pub use recovery::{HoldReason, LeaderRecovery};
 
 /// The epoch of a broker that has not registered.
 pub const NO_BROKER_EPOCH: i64 = -1;
@@ -146,15 +149,6 @@ pub struct PartitionRecord {
     pub eligible_leaders: Option<Vec<BrokerId>>,
     /// The last such replicas before there were none.
     pub last_eligible_leaders: Option<Vec<BrokerId>>,
-}
-
-/// Whether a leader was elected from the in-sync replicas.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LeaderRecovery {
-    /// It was, or has caught up with what could be saved.
-    Recovered,
-    /// It was not, and has not yet.
-    Recovering,
 }
 
 /// One config of one resource.
@@ -358,7 +352,7 @@ impl PartitionRecord {
     /// The tagged fields that differ from their defaults.
     fn tagged(&self) -> Vec<(u32, BytesMut)> {
         let mut fields = Vec::new();
-        if self.recovery == LeaderRecovery::Recovering {
+        if self.recovery.is_recovering() {
             fields.push((TAG_LEADER_RECOVERY, BytesMut::from(&[1u8][..])));
         }
         let lists = [
@@ -372,6 +366,7 @@ impl PartitionRecord {
                 fields.push((tag, field));
             }
         }
+        fields.extend(self.recovery.detail());
         fields
     }
 
@@ -422,6 +417,7 @@ impl PartitionRecord {
             TAG_LAST_ELIGIBLE_LEADERS => {
                 self.last_eligible_leaders = field.nullable_list(broker)?
             }
+            TAG_DETAIL => self.recovery = self.recovery.with_detail(field.rest()),
             _ => _ = field.rest(),
         }
         Ok(())

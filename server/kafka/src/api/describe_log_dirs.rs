@@ -11,7 +11,7 @@ use corelog_core::id::{DirectoryIndex, TopicPartition};
 use corelog_core::io::remote::RemoteFacts;
 use corelog_core::io::request::{Described, FutureLog};
 use corelog_core::log::ReadError;
-use corelog_core::metadata::record::{BrokerId, LeaderRecovery};
+use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::{Image, Topic};
 use corelog_drive::{Answer, Close, file_system_id};
 use corelog_metrics::activity::signed;
@@ -256,7 +256,7 @@ fn by_directory(
                 let state = topic.partition(partition.index)?;
                 Some(RemoteLogFacts {
                     is_leader: chosen.host.is_none_or(|host| host == state.leader),
-                    is_held: facts.is_tiered && state.recovery == LeaderRecovery::Recovering,
+                    is_held: facts.is_tiered && state.recovery.is_recovering(),
                     ..remote(&facts, extras.backups)
                 })
             });

@@ -93,7 +93,7 @@ fn changed(index: i32, result: Result<CommittedIsr, PeerError>) -> alter::Partit
             leader_id: state.leader.0,
             leader_epoch: state.leader_epoch.0,
             isr: state.isr.iter().map(|id| id.0).collect(),
-            leader_recovery_state: i8::from(state.recovery == LeaderRecovery::Recovering),
+            leader_recovery_state: i8::from(state.recovery.is_recovering()),
             partition_epoch: state.partition_epoch,
         },
         Err(error) => alter::PartitionResponse {

@@ -2,7 +2,7 @@
 //! contact with the controller.
 
 use corelog_core::io::request::{Reply, Request, Surveyed};
-use corelog_core::io::role::{ReplicaCounts, Role};
+use corelog_core::io::role::ReplicaCounts;
 use corelog_core::metadata::image::PartitionState;
 use corelog_core::metadata::record::BrokerId;
 
@@ -21,7 +21,7 @@ pub struct Leadership {
 impl Leadership {
     /// `None` unless the replica leads.
     pub(super) fn of(log: &Surveyed, state: &PartitionState<'_>) -> Option<Leadership> {
-        matches!(log.role, Role::Leader { .. }).then(|| Leadership {
+        log.role.led_epoch().map(|_| Leadership {
             counts: log.replicas,
             is_preferred: state.replicas.first() == Some(&state.leader),
             is_reassigning: !state.adding.is_empty() || !state.removing.is_empty(),

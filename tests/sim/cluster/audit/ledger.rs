@@ -148,7 +148,7 @@ impl Ledger {
 
     /// K2: only one process ever leads an epoch.
     pub(super) fn check_leader(&mut self, role: Role, broker: BrokerId, start: u32) -> Step<()> {
-        let Role::Leader { epoch } = role else { return Ok(()) };
+        let Some(epoch) = role.led_epoch() else { return Ok(()) };
         let Some((leader, first)) = self.leaders.get_mut(&epoch) else {
             return broken(format!("K2: it leads in {epoch:?}, which is not committed"));
         };
@@ -284,7 +284,7 @@ impl Ledger {
         let is_restarted = self.topic.may_tier() && version != old.version && high == log_start;
         ensure!(log_start <= high, "K4: log start offset {log_start} is above the high watermark");
         ensure!(start.0 == 0 || self.topic.expires(), "K1: the log start has moved");
-        if matches!(role, Role::Leader { .. }) {
+        if role.led_epoch().is_some() {
             ensure!(high <= durable, "K8: the high watermark is above the durable end");
             if role == old.role && !is_restarted {
                 ensure!(high >= old.high_watermark, "K4: the high watermark fell from {old:?}");
@@ -293,7 +293,7 @@ impl Ledger {
             }
         }
         if !self.follow_history(broker, old, is_restarted) {
-            let is_leader = matches!(role, Role::Leader { .. });
+            let is_leader = role.led_epoch().is_some();
             return if is_leader { Ok(()) } else { self.check_former_watermark(broker) };
         }
         let replica = &self.replicas[&broker];

@@ -13,11 +13,9 @@ use corelog_core::id::{Offset, ProducerId, ShardId, TopicPartition};
 use corelog_core::io::moving::MoveStep;
 use corelog_core::io::peer::ReplicaFetch;
 use corelog_core::log::{Log, LogImage};
-use corelog_core::metadata::Image;
-use corelog_core::metadata::record::{BrokerId, DirectoryId, LeaderRecovery};
+use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::position::Position;
 use corelog_core::replica::Role;
-use corelog_core::tiered;
 
 pub(super) use self::ledger::Ledger;
 use self::replica::View;
@@ -96,15 +94,6 @@ impl Audit {
                 ledger.wiped.extend(self.new_disks.keys().filter(|id| !is_registered(id)));
                 ledger
             });
-            // A leader's hold, as after an unconfirmed election, has the mark of an unclean one.
-            // Without an excuse the election counts as clean, and must then lose nothing.
-            let may_be_held =
-                ledger.state.recovery == LeaderRecovery::Recovering || ledger.topic.may_tier();
-            let is_clean =
-                may_be_held && check_election(&ledger.topic, new, &self.doubted).is_err();
-            Excuse::HoldAsElection.covers(is_clean);
-            let new =
-                if is_clean { &Partition { source: Source::Isr, ..new.clone() } } else { new };
             if new.leader != ledger.state.leader && new.leader != BrokerId::NONE {
                 counters.count(match new.source {
                     Source::Isr => Path::Election,
@@ -149,11 +138,10 @@ impl Audit {
         }
     }
 
-    /// Looks at the replicas of a shard after its turn, before the effects. `image` is the shard's.
+    /// Looks at the replicas of a shard after its turn, before the effects.
     pub(super) fn observe(
         &mut self,
         (broker, shard): (&Broker, ShardId),
-        image: &Image,
         counters: &mut Counters,
         env: &mut Env,
     ) -> Step<()> {
@@ -166,7 +154,7 @@ impl Audit {
                 }
                 continue;
             };
-            let view = View::of(log, core.role(*partition), tiered::is_held(image, *partition));
+            let view = View::of(log, core.role(*partition));
             if ledger.replicas.get(&id).is_none_or(|replica| replica.view != view) {
                 env.trace.note(env.now, "replica", &[view.end.offset.0 as u64], &(partition, view));
             }

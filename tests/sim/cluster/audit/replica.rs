@@ -29,8 +29,6 @@ pub(crate) struct View {
     pub(crate) end: Boundary,
     /// The epoch that the log has for its last offset.
     pub(super) last_epoch: LeaderEpoch,
-    /// Whether the leader must compare its log with the store before it serves.
-    pub(super) is_held: bool,
     pub(super) has_mirrored_open: bool,
     /// Positions keep their meaning while these two stay the same.
     pub(super) version: LogVersion,
@@ -52,7 +50,7 @@ pub(crate) struct Replica {
 }
 
 impl View {
-    pub(super) fn of(log: &Log, role: Role, is_held: bool) -> View {
+    pub(super) fn of(log: &Log, role: Role) -> View {
         View {
             role,
             log_start: log.watermarks().log_start(),
@@ -61,7 +59,6 @@ impl View {
             high_watermark: log.high_watermark_offset(),
             durable: log.watermarks().durable().offset,
             end: log.watermarks().end(),
-            is_held,
             last_epoch: log.epoch_of(log.watermarks().end().offset.plus(-1)),
             has_mirrored_open: log.producers().has_mirrored_open(),
             version: log.version(),

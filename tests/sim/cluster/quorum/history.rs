@@ -186,12 +186,12 @@ fn change_partition(state: &mut Partition, change: PartitionChange) {
     state.epoch += 1;
     let Some(leader) = change.leader else { return };
     (state.leader, state.leader_epoch) = (leader, old.leader_epoch.next());
-    // An election that no record marks as unclean counts as clean, and must then lose nothing.
+    // An election that its record does not mark as unclean counts as clean, and must then lose nothing.
     state.source = match leader {
         _ if leader == old.leader => old.source,
         _ if old.isr.contains(&leader) || leader == BrokerId::NONE => Source::Isr,
         _ if old.eligible.contains(&leader) => Source::Eligible,
-        _ if state.recovery == LeaderRecovery::Recovered => Source::Isr,
+        _ if replicas.recovery != Some(LeaderRecovery::Recovering) => Source::Isr,
         _ if old.last_leader == Some(leader) && old.eligible.is_empty() => Source::LastLeader,
         _ => Source::AnyReplica,
     };

@@ -6,7 +6,7 @@
 use crate::id::{BrokerEpoch, LeaderEpoch, TopicPartition};
 use crate::io::log_end::LogEnd;
 use crate::metadata::holds;
-use crate::metadata::record::BrokerId;
+use crate::metadata::record::{BrokerId, HoldReason, LeaderRecovery};
 use crate::placement::MIGRATING;
 use crate::quorum::draft::Draft;
 use crate::quorum::notice::ChangeCause;
@@ -113,7 +113,8 @@ fn decide(
     plan.unclean = (!is_clean).then(|| (partition.topic.name.clone(), leader));
     let is_behind = others.iter().any(|(_, other)| other.has_committed_beyond(log));
     if is_behind || !missing.is_empty() {
-        holds::mark(planner.image, &mut plan.built.change);
+        let recovery = LeaderRecovery::Held(HoldReason::Unconfirmed);
+        holds::mark(planner.image, &mut plan.built.change, recovery);
     }
     plans.push(plan);
     Verdict::Elected { leader, missing, stale }

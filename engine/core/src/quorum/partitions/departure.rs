@@ -1,6 +1,6 @@
 //! A broker, or some of its directories, leaves its partitions.
 
-use crate::metadata::record::{BrokerId, DirectoryId, PartitionChange};
+use crate::metadata::record::{BrokerId, DirectoryId, HoldReason, LeaderRecovery, PartitionChange};
 use crate::metadata::{Image, Record, holds};
 use crate::quorum::draft::Draft;
 use crate::quorum::notice::ChangeCause;
@@ -47,7 +47,7 @@ fn hold_last_member(draft: &mut Draft<'_>, broker: BrokerId) {
     let kept = Partition::all(draft.image())
         .filter(|one| one.state.isr.contains(&broker) && tiered::is_tiered(one.topic));
     for mut change in Vec::from_iter(kept.map(|one| PartitionChange::of(one.topic.id, one.index))) {
-        holds::mark(draft.image(), &mut change);
+        holds::mark(draft.image(), &mut change, LeaderRecovery::Held(HoldReason::LostFiles));
         draft.write(Record::PartitionChange(change));
     }
 }

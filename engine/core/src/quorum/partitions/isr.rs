@@ -137,7 +137,7 @@ fn checked_isr(
     }
     // A recovering leader has no followers in its ISR, and a recovery cannot start again.
     let is_recovery_valid = change.recovery == LeaderRecovery::Recovered
-        || state.recovery == LeaderRecovery::Recovering && isr.len() == 1;
+        || state.recovery.is_recovering() && isr.len() == 1;
     if !isr.contains(&state.leader) || !is_recovery_valid {
         return Err(PeerError::InvalidRequest);
     }

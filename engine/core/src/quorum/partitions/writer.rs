@@ -1,6 +1,6 @@
 //! Writes planned changes into the draft, and counts and logs them.
 
-use crate::metadata::record::BrokerId;
+use crate::metadata::record::{BrokerId, LeaderRecovery};
 use crate::metadata::{Record, holds};
 use crate::quorum::draft::Draft;
 use crate::quorum::notice::{ChangeCause, ControllerNotice, PartitionNotice};
@@ -17,7 +17,12 @@ pub(super) fn write(draft: &mut Draft<'_>, plan: Plan) {
 /// The same in one batch with a record that precedes the change.
 pub(super) fn write_after(draft: &mut Draft<'_>, first: Option<Record>, mut plan: Plan) {
     if let Some((topic, leader)) = plan.unclean {
-        holds::mark(draft.image(), &mut plan.built.change);
+        if plan.built.leadership.is_unclean() {
+            // The record says so even if the previous leader was still recovering.
+            let replicas = plan.built.change.replicas.get_or_insert_default();
+            replicas.recovery.get_or_insert(LeaderRecovery::Recovering);
+        }
+        holds::mark(draft.image(), &mut plan.built.change, LeaderRecovery::Recovering);
         // During a restore the store has all records of a tiered partition, so none is at risk.
         let (image, change) = (draft.image(), &plan.built.change);
         if !(tiered::is_restoring(image) && tiered::has_remote_log(image, change.topic)) {

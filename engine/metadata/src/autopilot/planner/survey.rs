@@ -14,7 +14,7 @@ use crate::id::{TopicId, TopicPartition};
 use crate::metadata::Topic;
 use crate::metadata::image::PartitionState;
 use crate::metadata::image::tiered::is_tiered;
-use crate::metadata::record::{BrokerId, LeaderRecovery};
+use crate::metadata::record::BrokerId;
 use crate::metadata::replica_defaults;
 use crate::settings::controller::MIN_ISR;
 
@@ -70,7 +70,7 @@ impl Traits {
         });
         let may_move = may_move
             && state.leader != BrokerId::NONE
-            && state.recovery == LeaderRecovery::Recovered
+            && !state.recovery.is_recovering()
             && !is_moving(state)
             && state.replicas.len() >= min_isr;
         let is_full = |id: &BrokerId| brokers.filling.contains(id) && !state.isr.contains(id);

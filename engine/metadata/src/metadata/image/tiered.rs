@@ -5,7 +5,7 @@ pub mod purge;
 
 use crate::id::{ProducerId, TopicId, TopicPartition};
 use crate::metadata::image::{Image, Topic};
-use crate::metadata::record::{ConfigRecord, ConfigResource, LeaderRecovery, Record};
+use crate::metadata::record::{ConfigRecord, ConfigResource, Record};
 
 /// The topic config that turns tiering on.
 pub const ENABLE: &str = "remote.storage.enable";
@@ -103,7 +103,7 @@ pub fn has_remote_log(image: &Image, topic: TopicId) -> bool {
 #[must_use]
 pub fn is_held(image: &Image, partition: TopicPartition) -> bool {
     has_remote_log(image, partition.topic)
-        && image.partition(partition).is_some_and(|it| it.recovery == LeaderRecovery::Recovering)
+        && image.partition(partition).is_some_and(|it| it.recovery.is_recovering())
 }
 
 /// The record that sets or removes a cluster config.

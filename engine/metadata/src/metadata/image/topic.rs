@@ -66,7 +66,7 @@ pub struct PartitionState<'a> {
     pub eligible_leaders: &'a [BrokerId],
     /// The last known eligible leader replicas.
     pub last_eligible_leaders: &'a [BrokerId],
-    /// Whether the leader was elected uncleanly and has not reported its recovery.
+    /// Whether the leader may lack acknowledged records.
     pub recovery: LeaderRecovery,
 }
 

@@ -5,8 +5,8 @@ use bytes::BytesMut;
 use crate::big_endian::{DecodeError, Fault, Reader, put_tagged};
 use crate::id::{PartitionIndex, TopicId};
 use crate::metadata::record::{
-    BrokerId, DirectoryId, LeaderRecovery, broker, directory, partition_index, put_brokers,
-    put_directories,
+    BrokerId, DirectoryId, LeaderRecovery, TAG_DETAIL, broker, directory, partition_index,
+    put_brokers, put_directories,
 };
 
 const TAG_LEADER: u32 = 1;
@@ -76,8 +76,8 @@ impl PartitionChange {
                 list.iter().for_each(|list| add(tag, &|out| put_brokers(out, list)));
             }
             if let Some(recovery) = replicas.recovery {
-                let state = u8::from(recovery == LeaderRecovery::Recovering);
-                add(TAG_RECOVERY, &|out| out.extend([state]));
+                add(TAG_RECOVERY, &|out| out.extend([u8::from(recovery.is_recovering())]));
+                fields.extend(recovery.detail());
             }
         }
         fields.sort_by_key(|(tag, _)| *tag);
@@ -103,6 +103,11 @@ impl PartitionChange {
                     1 => Some(LeaderRecovery::Recovering),
                     state => return field.fault(Fault::LeaderRecovery(state)),
                 }
+            }
+            TAG_DETAIL => {
+                let (recovery, detail) =
+                    (&mut self.replicas.get_or_insert_default().recovery, field.rest());
+                *recovery = recovery.map(|state| state.with_detail(detail));
             }
             _ => match TAGS_OF_LISTS.iter().position(|other| *other == tag) {
                 Some(at) => {

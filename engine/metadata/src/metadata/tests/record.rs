@@ -174,6 +174,34 @@ fn a_partitions_change_says_only_what_is_new() {
 }
 
 #[test]
+fn a_hold_has_the_state_of_kafka_and_its_reason_in_a_tagged_field() {
+    use HoldReason::*;
+    use LeaderRecovery::{Held, Recovered, Recovering, Released};
+    let all = [Released, Held(Unconfirmed), Held(LostFiles), Held(LostQuorum), Held(Reclaimed)];
+    for (value, recovery) in (0..).zip(all.into_iter().chain([Held(Restored)])) {
+        let records = |recovery| {
+            let mut change = PartitionChange::of(ID, PartitionIndex(3));
+            change.replicas.get_or_insert_default().recovery = Some(recovery);
+            let state = PartitionRecord { recovery, ..partition() };
+            [Record::Partition(state), Record::PartitionChange(change)]
+        };
+        let plain = if recovery == Released { Recovered } else { Recovering };
+        for (record, plain) in records(recovery).into_iter().zip(records(plain)) {
+            let mut bytes = record.encode().to_vec();
+            assert!(bytes.ends_with(&[0x90, 0x4e, 1, value]), "{record:?}");
+            assert_eq!(Record::decode(&bytes), Ok(record));
+            // An unknown value, and a reader that does not know the tag.
+            for from_end in [1, 3] {
+                let at = bytes.len() - from_end;
+                bytes[at] += 9;
+                assert_eq!(Record::decode(&bytes).as_ref(), Ok(&plain));
+                bytes[at] -= 9;
+            }
+        }
+    }
+}
+
+#[test]
 fn older_versions_are_read_and_written_as_the_newest() {
     let v0 = PartitionRecord { directories: Vec::new(), ..partition() };
     let recovering = PartitionRecord { recovery: LeaderRecovery::Recovering, ..v0.clone() };

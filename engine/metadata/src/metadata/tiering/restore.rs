@@ -5,7 +5,7 @@ use crate::metadata::image::{Image, tiered};
 use crate::metadata::name;
 use crate::metadata::placer::Placer;
 use crate::metadata::record::{
-    BrokerId, ConfigRecord, ConfigResource, LeaderRecovery, NO_BROKER_EPOCH, Record,
+    BrokerId, ConfigRecord, ConfigResource, HoldReason, LeaderRecovery, NO_BROKER_EPOCH, Record,
 };
 use crate::metadata::tiering::command::RestoredTopic;
 
@@ -65,7 +65,8 @@ pub(super) fn topic(
         let mut state = placer.record(wanted.id, PartitionIndex(index), replicas);
         state.leader_epoch = wanted.leader_epoch;
         if tiered::is_true(wanted.configs.get(tiered::ENABLE)) {
-            (state.recovery, state.isr) = (LeaderRecovery::Recovering, vec![state.leader]);
+            state.recovery = LeaderRecovery::Held(HoldReason::Restored);
+            state.isr = vec![state.leader];
         }
         records.push(Record::Partition(state));
     }

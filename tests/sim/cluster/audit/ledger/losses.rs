@@ -121,18 +121,19 @@ impl Ledger {
     /// watermark belongs to the current history.
     pub(super) fn follow_history(&mut self, id: BrokerId, old: View, is_restarted: bool) -> bool {
         let view = self.replicas[&id].view;
-        let Role::Leader { epoch } = view.role else { return self.is_clean() };
+        let Some(epoch) = view.role.led_epoch() else { return self.is_clean() };
         let Some(since) = self.unclean_epoch else { return true };
         if epoch < since {
             self.note_late_commits(id, old.high_watermark..view.high_watermark);
             return false;
         }
-        if view.is_held && is_restarted && view.role == old.role {
+        let is_held = matches!(view.role, Role::Held { .. });
+        if is_held && is_restarted && view.role == old.role {
             // The store's history replaces that of the elected leader.
             self.begin_history(epoch);
         }
         // A held leader serves nothing, and its release begins another epoch.
-        if view.is_held && self.compared_epoch.is_none() {
+        if is_held && self.compared_epoch.is_none() {
             return false;
         }
         self.leader_start = self.leader_start.max(view.start);
@@ -148,10 +149,8 @@ impl Ledger {
     pub(super) fn check_former_watermark(&self, id: BrokerId) -> Step<()> {
         let replica = &self.replicas[&id];
         let Some(batch) = replica.last_below(replica.view.high_watermark) else { return Ok(()) };
-        // What a held leader commits enters the history only at its release.
         let is_known = self.has(batch)
             || Excuse::FormerHistory.covers(self.was_committed(batch))
-            || Excuse::HeldCommit.covers(self.compared_epoch.is_none())
             || self.is_unconfirmed(batch);
         ensure!(is_known, "K4: {:?} is below the high watermark, uncommitted", batch.header);
         Ok(())

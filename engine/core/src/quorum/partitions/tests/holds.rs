@@ -3,6 +3,7 @@
 use super::*;
 use crate::id::Timestamp;
 use crate::io::log_end::LogEnd;
+use crate::metadata::record::HoldReason;
 use crate::quorum::foundation::Foundation;
 use crate::quorum::partitions::Departure::{Clean, Unclean};
 use crate::quorum::partitions::{
@@ -36,21 +37,23 @@ fn a_restart_holds_only_a_leader_that_may_have_lost_records() {
 
 #[test]
 fn a_comparison_holds_its_leader_unless_it_is_clean_and_confirmed() {
+    use LeaderRecovery::{Held, Recovered, Recovering};
     for (before, logs, expected) in [
-        ("123 elr=12 last=1", "11 11", false),
-        ("123 elr=1 last=1", "11 11 1", false),
-        ("123 elr=12 last=1", "11+", false),
-        ("123 elr=12 last=1", "11", true),
-        ("123 elr=1 last=1", "11 ...| 1", true),
-        ("123 elr=12 last=1", "11 11 111|", true),
-        ("123 last=1", "1 111 11", true),
+        ("123 elr=12 last=1", "11 11", Recovered),
+        ("123 elr=1 last=1", "11 11 1", Recovered),
+        ("123 elr=12 last=1", "11+", Recovered),
+        ("123 elr=12 last=1", "11", Held(HoldReason::Unconfirmed)),
+        ("123 elr=1 last=1", "11 ...| 1", Held(HoldReason::Unconfirmed)),
+        ("123 elr=12 last=1", "11 11 111|", Held(HoldReason::Unconfirmed)),
+        ("123 last=1", "1 111 11", Recovering),
     ] {
         let mut cluster = Cluster::new("tiered min=2", &[before]);
         let logs = ids("123").into_iter().zip(logs.split(' '));
         let logs = logs.map(|(id, log)| (id, epoch(id), LogEnd::parse(log))).collect();
         let comparison = Comparison { leader_epoch: LeaderEpoch(0), logs, is_overdue: true };
         cluster.decide(|draft| elect_by_logs(draft, [(id(0), &comparison)].into_iter()));
-        assert_eq!(is_held(&cluster), expected, "{before}: {comparison:?}");
+        let found = (is_held(&cluster), cluster.image.partition(id(0)).unwrap().recovery);
+        assert_eq!(found, (expected != Recovered, expected), "{before}: {comparison:?}");
     }
 }
 

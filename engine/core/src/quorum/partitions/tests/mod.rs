@@ -125,7 +125,7 @@ impl Cluster {
         for (name, ids) in lists.into_iter().filter(|(_, ids)| !ids.is_empty()) {
             words.push(format!("{name}={}", digits(ids)));
         }
-        words.extend((state.recovery == LeaderRecovery::Recovering).then(|| "recovering".into()));
+        words.extend(state.recovery.is_recovering().then(|| "recovering".into()));
         let epoch = state.epochs.leader.0;
         words.extend((epoch > 0).then(|| format!("epoch={epoch}")));
         words.join(" ")

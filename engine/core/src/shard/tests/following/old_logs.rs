@@ -70,14 +70,14 @@ fn a_rebuild_replaces_the_old_log_only_after_a_clean_election() {
 
 #[test]
 fn records_above_the_old_high_watermark_are_kept_after_an_unclean_election() {
-    use LeaderRecovery::{Recovered, Recovering};
+    use LeaderRecovery::{Recovered, Recovering, Released};
     for (recovery, is_tiered, survivors, is_replaced) in [
         (Recovered, false, 3, true),
         (Recovering, false, 3, false),
         (Recovering, false, 4, true),
-        // A held leader has been released.
-        (Recovered, true, 3, false),
-        (Recovered, true, 4, true),
+        (Recovered, true, 3, true),
+        (Released, true, 3, false),
+        (Released, true, 4, true),
     ] {
         let mut pair = Pair::offline_at(Some(Offset(2)), survivors, recovery, is_tiered);
         pair.produce(0, 3, 10);

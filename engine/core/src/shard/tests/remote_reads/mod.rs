@@ -102,8 +102,8 @@ impl Tiered {
                 producers: EndState::default().producers(10).expect("no producers"),
                 keeps_records: false,
             };
-            tiered.world.act(|shard, cx| {
-                shard.partitions.restart_log(partition(index), restart_state, cx);
+            tiered.world.act(|shard, _| {
+                shard.partitions.restart_log(partition(index), restart_state);
             });
         }
         tiered.world.settle();

@@ -187,6 +187,37 @@ fn clients_retry_at_local_damage_until_the_store_is_known_to_lack_the_offset() {
 }
 
 #[test]
+fn retries_at_local_damage_end_if_the_manifest_or_the_object_is_unusable() {
+    for is_manifest in [true, false] {
+        let mut node = Node::with_cold_segments(if is_manifest { &[] } else { &[ON] });
+        let error = |node: &mut Node| node.cluster.fetch(Reader::default(), 0).err();
+        assert_eq!(error(&mut node), None, "the index is read from a sound file");
+        let key = match is_manifest {
+            true => keys::manifest(own()),
+            false => keys::object(own(), node.objects(&node.manifest().log)[0].name),
+        };
+        let sound = node.store.objects.insert(key.clone(), Bytes::from_static(b"rubbish"));
+        node.set_down(true);
+        node.configure(&[ON]);
+        let file = node.log().segment_id(Offset::ZERO);
+        node.cluster.world.stored.get_mut(&file).expect("a segment")[500] ^= 1;
+        let (from, until, max_bytes) = (Offset::ZERO, Offset(4), u64::MAX);
+        let verify = Verify { partition: own(), from, until, max_bytes, is_remote: false };
+        node.cluster.world.ask(Request::Verify(verify));
+        for (is_down, expected) in [(true, ReadError::Offline), (false, ReadError::Damaged)] {
+            node.set_down(is_down);
+            node.run(20_000);
+            assert_eq!(error(&mut node), Some(expected), "{key}");
+        }
+        if let Some(sound) = sound {
+            node.store.objects.insert(key, sound);
+            node.run(20_000);
+            assert_eq!(error(&mut node), None, "the repair goes on");
+        }
+    }
+}
+
+#[test]
 fn a_lost_manifest_is_not_replaced_by_an_empty_one_while_copies_are_disabled() {
     let mut node = Node::new(&[ON]);
     node.write(9);

@@ -2,6 +2,7 @@
 
 mod backups;
 mod claims;
+mod holds;
 mod losses;
 mod retention;
 mod unmirrored;
