@@ -234,6 +234,12 @@ impl<'a, T: Clone> TopicDescriber<'a, T> {
         }
         described
     }
+
+    /// A setting that is on for one topic, although that topic does not set it.
+    pub fn describe_as_on(&self, name: &str) -> Option<T> {
+        let setting = table::find_topic(name)?;
+        Some((self.show)(entry(setting, setting.name, Some(&Value::Bool(true)), Vec::new())))
+    }
 }
 
 /// Gives an unset `min.insync.replicas` among some settings the value that the replicas imply.

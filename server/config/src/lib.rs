@@ -92,6 +92,7 @@ mod cleaner_threads;
 pub mod config_type;
 pub mod describe;
 mod docs;
+pub mod keeping;
 pub mod list;
 pub mod loggers;
 

@@ -102,7 +102,8 @@ pub fn find_topic(name: &str) -> Option<&'static Setting> {
 /// clusters of Apache Kafka, which refuses these.
 #[must_use]
 pub fn is_described_only_when_set(name: &str) -> bool {
-    ["autopilot.", "confluent.", "mirror."].iter().any(|prefix| name.starts_with(prefix))
+    let prefixes = ["autopilot.", "confluent.", "deletion.", "mirror."];
+    prefixes.iter().any(|prefix| name.starts_with(prefix))
 }
 
 /// The group setting of this name.

@@ -1,6 +1,8 @@
 //! The changes that a request makes to the configs of one resource.
 
 use corelog_config::alteration::AlterOp;
+use corelog_config::setting::Effect;
+use corelog_config::table;
 
 /// Changes of a resource's settings.
 pub(crate) enum Changes {
@@ -19,6 +21,21 @@ impl Changes {
                 _ => None,
             })),
             Changes::All(all) => all.iter().map(|(name, value)| (&**name, &**value)).collect(),
+        }
+    }
+
+    /// The answer has no place for it, so the log says it, as of the settings of a start.
+    pub(crate) fn warn_of_no_effect(&self) {
+        let names: Vec<&String> = match self {
+            Changes::Some(some) => {
+                some.iter().filter(|(_, op)| *op != AlterOp::Delete).map(|(name, _)| name).collect()
+            }
+            Changes::All(all) => all.iter().map(|(name, _)| name).collect(),
+        };
+        for setting in names.into_iter().filter_map(|name| table::find_dynamic(name)) {
+            if let Effect::Later(why) | Effect::Never(why) = setting.effect {
+                tracing::warn!("the dynamic config {} has no effect: {why}", setting.name);
+            }
         }
     }
 

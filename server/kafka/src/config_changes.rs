@@ -12,6 +12,7 @@ use corelog_core::acl::Operation;
 use corelog_core::io::request::Reply;
 use corelog_core::metadata::command::{AlterConfigs, Alteration, Altered, Configured, Mode};
 use corelog_core::metadata::image::Configs;
+use corelog_core::metadata::protection::PROTECTION;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::refusal::AlterRefusal;
 use corelog_core::metadata::{Command, Image, Outcome, name};
@@ -30,12 +31,13 @@ use crate::config_resource::{
 use crate::limits::{Limit, LogLimit};
 use crate::logger_configs;
 use crate::mirror_rules::{check_alteration, check_forwarded, is_mirror_config};
+use crate::protection;
 use crate::tiering_rules;
 use crate::translate::{self, ApiError, invalid_request};
-use corelog_config::alteration::{self, AlterOp};
+use corelog_config::alteration;
 use corelog_config::broker::Config;
 use corelog_config::client_metrics::{self, Subscription, SubscriptionError};
-use corelog_config::setting::{Effect, Setting};
+use corelog_config::setting::Setting;
 use corelog_config::topic::{self, TopicConfig};
 use corelog_config::{group, mirror, table};
 
@@ -82,7 +84,7 @@ pub(crate) async fn alter(
         if let (BROKER, Mode::Apply, Ok(changes), Some(Ok(()))) =
             (resource.resource_type, mode, &resource.changes, result)
         {
-            warn_of_no_effect(changes);
+            changes.warn_of_no_effect();
         }
     }
     let (mut responses, access) = (Vec::with_capacity(resources.len()), call.access());
@@ -181,7 +183,12 @@ pub(crate) async fn check_in_cluster(
     resources: Vec<ResourceChanges>,
     mode: Mode,
 ) -> Vec<LocalResult> {
-    let mut results = decide_locally(call, &resources, mode).await.into_iter();
+    let mut results = decide_locally(call, &resources, mode).await;
+    for (resource, result) in resources.iter().zip(&mut results).filter(|(_, it)| it.is_none()) {
+        call.broker.shard.yield_if_needed().await;
+        *result = protection::configs::check_forwarded(call, resource).await.err().map(Err);
+    }
+    let mut results = results.into_iter();
     let (config, image) = (call.broker.live_config(), call.broker.image());
     let local = |ResourceChanges { resource_type, resource_name, changes }| {
         let mut result = results.next().flatten();
@@ -204,21 +211,6 @@ pub(crate) async fn check_in_cluster(
         LocalResult { resource_type, resource_name, result }
     };
     call.broker.shard.map(resources, local).await
-}
-
-/// The answer has no place for it, so the log says it, as of the settings of a start.
-fn warn_of_no_effect(changes: &Changes) {
-    let names: Vec<&String> = match changes {
-        Changes::Some(some) => {
-            some.iter().filter(|(_, op)| *op != AlterOp::Delete).map(|(name, _)| name).collect()
-        }
-        Changes::All(all) => all.iter().map(|(name, _)| name).collect(),
-    };
-    for setting in names.into_iter().filter_map(|name| table::find_dynamic(name)) {
-        if let Effect::Later(why) | Effect::Never(why) = setting.effect {
-            tracing::warn!("the dynamic config {} has no effect: {why}", setting.name);
-        }
-    }
 }
 
 async fn named_twice<'a>(
@@ -312,7 +304,8 @@ async fn attempt(
         }
         broker.shard.yield_if_needed().await;
         let wanted = alteration(call, &image, resource).await;
-        match wanted.and_then(|wanted| check_alteration(call, &image, wanted)) {
+        let wanted = wanted.and_then(|wanted| check_alteration(call, &image, wanted));
+        match protection::configs::check(call, wanted).await {
             Ok(alteration) => {
                 places.push(place);
                 alterations.push(alteration);
@@ -457,10 +450,10 @@ pub(crate) fn after(
     match changes {
         Changes::Some(changes) => alteration::apply(find, from, changes)
             .map_err(|error| ApiError::new(ErrorCode::InvalidConfig, error.to_string())),
-        // A tool that knows no mirrors must not end one.
+        // A tool that knows no mirrors must not end one, nor lift a protection by omitting it.
         Changes::All(configs) => {
             let mut kept = BTreeMap::clone(from);
-            kept.retain(|name, _| is_mirror_config(name));
+            kept.retain(|name, _| is_mirror_config(name) || name == PROTECTION);
             Ok(kept.into_iter().chain(configs.iter().cloned()).collect())
         }
     }

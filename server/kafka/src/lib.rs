@@ -53,6 +53,7 @@ mod peer_versions;
 mod peers;
 mod portions;
 mod produce;
+mod protection;
 mod quotas;
 mod remedy;
 mod replica_id;

@@ -1,5 +1,5 @@
-//! What the validation of schema ids needs of the broker's index of `_schemas`. The daemon has the
-//! index, so that this crate knows nothing of the registry's records.
+//! The broker's index of `_schemas`, for the validation of schema ids and for that topic's
+//! protection. The daemon has the index, so that this crate need not know the registry's records.
 
 use std::fmt;
 use std::pin::Pin;
@@ -11,6 +11,9 @@ use corelog_core::record::schema_ids::{Part, SchemaId};
 pub trait SchemaIndex: Send + Sync {
     /// Looks for a schema among the versions of these subjects, soft-deleted ones included.
     fn find(&self, id: SchemaId, subjects: &Subjects) -> SchemaLookup;
+
+    /// Whether the index is known to have no schema, not even a soft-deleted one.
+    fn is_empty(&self) -> bool;
 
     /// Has the index read all records that are committed by now.
     fn catch_up(&self) -> CatchUp;

@@ -430,6 +430,7 @@ pub(crate) fn delete(refusal: &DeleteRefusal) -> ApiError {
         }
         DeleteRefusal::UnknownName => ErrorCode::UnknownTopicOrPartition,
         DeleteRefusal::UnknownId => ErrorCode::UnknownTopicId,
+        DeleteRefusal::Protected => ErrorCode::TopicDeletionDisabled,
     };
     ApiError::new(code, refusal.to_string())
 }

@@ -4,7 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::metadata::command::{DeleteResult, TopicRef};
-use crate::metadata::image::{Image, tiered};
+use crate::metadata::image::{Image, Topic, tiered};
+use crate::metadata::protection::is_protected;
 use crate::metadata::record::Record;
 use crate::metadata::refusal::DeleteRefusal;
 
@@ -44,15 +45,19 @@ fn delete(image: &Image, topic: &TopicRef, given: &Given<'_>) -> Option<DeleteRe
             Some(topic) if given.contains_key(&TopicRef::ById(topic.id)) => {
                 (Some(name.clone()), Some(topic.id), Err(DeleteRefusal::NameAndId))
             }
-            Some(topic) => (Some(name.clone()), Some(topic.id), Ok(())),
+            Some(topic) => (Some(name.clone()), Some(topic.id), check(topic)),
         },
         TopicRef::ById(id) => match image.topic_by_id(*id) {
             None => (None, Some(*id), Err(DeleteRefusal::UnknownId)),
             Some(topic) if given.get(&TopicRef::ByName(topic.name.clone())) == Some(&1) => {
                 return None;
             }
-            Some(topic) => (Some(topic.name.clone()), Some(*id), Ok(())),
+            Some(topic) => (Some(topic.name.clone()), Some(*id), check(topic)),
         },
     };
     Some(DeleteResult { name, id, result })
+}
+
+fn check(topic: &Topic) -> Result<(), DeleteRefusal> {
+    if is_protected(topic) { Err(DeleteRefusal::Protected) } else { Ok(()) }
 }

@@ -18,6 +18,7 @@
 //! - [`security`]: changes of ACLs, SCRAM credentials and delegation tokens
 //! - [`holds`]: held leaders of tiered partitions; [`tiering`]: the brokers' own commands
 //! - [`command`]: what may be asked, and the answers; [`refusal`]: the answers that are no
+//! - [`protection`]: the topics that must not be deleted
 //! - [`replica_defaults`]: the replicas and the minimum ISR where no setting says
 //! - `placer`: the brokers of new partitions; `clear_elr`: the record that clears ELRs
 //! - `create`, `delete`, `grow`: what becomes of a request to create topics, to delete them, or to
@@ -46,6 +47,7 @@ pub mod image;
 pub mod job;
 pub mod name;
 pub mod placer;
+pub mod protection;
 pub mod quotas;
 pub mod record;
 pub mod recorded;

@@ -2,6 +2,7 @@
 //! them. Which of Kafka's errors a client gets is the broker's to choose; the one that Kafka
 //! answers is named with each.
 
+mod deletion;
 mod placement;
 
 use std::fmt;
@@ -12,6 +13,7 @@ use crate::id::{ProducerId, TopicId};
 use crate::metadata::name::{CLUSTER_METADATA, NameFault};
 use crate::metadata::record::{BrokerId, MAX_STRING};
 
+pub use deletion::DeleteRefusal;
 pub use placement::PlacementFault;
 
 /// Why a whole command was refused.
@@ -133,21 +135,6 @@ pub enum AssignmentFault {
     Gap(i32),
     /// All directories of the broker are cordoned.
     Cordoned,
-}
-
-/// Why a topic was not deleted.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum DeleteRefusal {
-    /// `INVALID_REQUEST`: the request gives its name more than once.
-    NamedTwice,
-    /// `INVALID_REQUEST`: the request gives its id more than once.
-    IdTwice,
-    /// `INVALID_REQUEST`: the request gives its name and its id as if they were two topics.
-    NameAndId,
-    /// `UNKNOWN_TOPIC_OR_PARTITION`.
-    UnknownName,
-    /// `UNKNOWN_TOPIC_ID`.
-    UnknownId,
 }
 
 /// Why a topic did not get more partitions.
@@ -412,24 +399,6 @@ impl fmt::Display for AssignmentFault {
     }
 }
 
-impl fmt::Display for DeleteRefusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            DeleteRefusal::NamedTwice => {
-                "the request names this topic more than once; name it once"
-            }
-            DeleteRefusal::IdTwice => {
-                "the request gives this topic id more than once; give it once"
-            }
-            DeleteRefusal::NameAndId => {
-                "the request gives this topic's name and also its id; give one of them"
-            }
-            DeleteRefusal::UnknownName => "there is no topic of this name",
-            DeleteRefusal::UnknownId => "there is no topic with this id",
-        })
-    }
-}
-
 impl fmt::Display for GrowRefusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -496,4 +465,3 @@ impl std::error::Error for GrowRefusal {}
 impl std::error::Error for AlterRefusal {}
 impl std::error::Error for CreateRefusal {}
 impl std::error::Error for AssignmentFault {}
-impl std::error::Error for DeleteRefusal {}

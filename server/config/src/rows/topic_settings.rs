@@ -81,6 +81,11 @@ pub(crate) const TOPIC: &[Setting] = &[
     )
     .default("1d")
     .doc("How long a compacted topic keeps the marker of a deleted key."),
+    topic_row("deletion.protection", Kind::Bool, &[]).default("false").doc(
+        "Refuse to delete the topic or its records, and refuse the changes of configs that would \
+         drop records. Unset, it is on for `_schemas` while that topic holds schemas. Other topics \
+         describe it only while it is set.",
+    ),
     topic_row("errors.deadletterqueue.group.enable", Kind::Bool, &[])
         .default("false")
         .doc("Share groups may use the topic as their dead-letter queue."),

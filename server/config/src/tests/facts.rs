@@ -203,6 +203,7 @@ fn topic_settings_are_kafkas_and_a_few_of_ours() {
         ("confluent.key.subject.name.strategy", "String", strategy),
         ("confluent.value.schema.validation", "Boolean", "false"),
         ("confluent.value.subject.name.strategy", "String", strategy),
+        ("deletion.protection", "Boolean", "false"),
         ("mirror.adopted", "Long", ""),
         ("mirror.failovers", "Int", ""),
         ("mirror.name", "String", ""),

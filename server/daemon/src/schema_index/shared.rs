@@ -119,6 +119,10 @@ impl SchemaIndex for SharedIndex {
         if is_found { SchemaLookup::Found } else { SchemaLookup::Missing }
     }
 
+    fn is_empty(&self) -> bool {
+        self.index.try_read().is_ok_and(|index| index.as_ref().is_some_and(Index::is_empty))
+    }
+
     fn catch_up(&self) -> CatchUp {
         let mut rounds = self.rounds();
         // The round under way may have looked for the end of the topic already.

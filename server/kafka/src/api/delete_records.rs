@@ -19,6 +19,7 @@ use crate::api::Handler;
 use crate::call::Call;
 use crate::limits::Limit;
 use crate::mirrored::is_copier;
+use crate::protection::keeps_records;
 use crate::topics;
 use crate::translate;
 use corelog_config::topic::Cleanup;
@@ -71,14 +72,14 @@ async fn draft(call: &Call, request: &DeleteRecordsRequest) -> (DeleteRecordsDra
     let count = request.topics.iter().map(|topic| topic.partitions.len()).sum();
     let (response, places) = (DeleteRecordsResponse::default(), Vec::with_capacity(count));
     let mut draft = DeleteRecordsDraft { response, places };
-    let mut deletions = Vec::with_capacity(count);
+    let (mut deletions, mut holds_schemas) = (Vec::with_capacity(count), None);
     for topic in &request.topics {
         broker.shard.yield_if_needed().await;
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         let is_allowed = call.allows(Operation::Delete, ResourceType::Topic, &topic.name);
         for partition in &topic.partitions {
             broker.shard.yield_if_needed().await;
-            let deletion = match is_allowed {
+            let mut deletion = match is_allowed {
                 true if partition.offset == DAMAGED_OFFSETS && count > 1 => {
                     Err(ErrorCode::InvalidRequest)
                 }
@@ -86,6 +87,12 @@ async fn draft(call: &Call, request: &DeleteRecordsRequest) -> (DeleteRecordsDra
                 true => deletion(call, &topic.name, partition, is_copier),
                 false => Err(ErrorCode::TopicAuthorizationFailed),
             };
+            if matches!(deletion, Ok(Deletion { range: DeletedRange::Before(_), .. }))
+                && !is_copier
+                && keeps_records(broker, &topic.name, &mut holds_schemas).await
+            {
+                deletion = Err(ErrorCode::PolicyViolation);
+            }
             partitions.push(DeleteRecordsPartitionResult {
                 partition_index: partition.partition_index,
                 low_watermark: NONE,

@@ -18,6 +18,7 @@ use corelog_wire::uuid::Uuid;
 use crate::api::Handler;
 use crate::broker::AT_ONCE;
 use crate::call::Call;
+use crate::protection::deletion::without_schemas;
 use crate::quotas::mutations::Mutations;
 pub(crate) use crate::topics::failed_deletion as failed;
 use crate::translate::{self, ApiError};
@@ -29,9 +30,11 @@ impl Handler for DeleteTopicsRequest {
             let failed = move || wanted(self).0.iter().map(|topic| failed(topic, &error)).collect();
             return call.respond_offloaded(move || response(failed())).await;
         }
+        let (call, request, mut protected) = without_schemas(call, self).await;
         let (image, access) = (call.broker.image(), call.access());
         let split = move || {
-            let (topics, mut refused) = wanted(self);
+            let (topics, mut refused) = wanted(request);
+            refused.append(&mut protected);
             let topics = access.deletable(&image, topics, &mut refused);
             (portions(&image, topics), refused)
         };

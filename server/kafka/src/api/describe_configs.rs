@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use corelog_core::acl::Operation;
 use corelog_core::id::PartitionIndex;
+use corelog_core::metadata::protection::PROTECTION;
 use corelog_core::metadata::replica_defaults;
 use corelog_core::metadata::{Image, name};
 use corelog_drive::{Answer, Close};
@@ -24,6 +25,7 @@ use crate::config_resource::{
 };
 use crate::cost::{Cost, ExtraMemory};
 use crate::logger_configs;
+use crate::protection::guarded_schemas;
 use crate::translate::ApiError;
 use corelog_config::broker::Config;
 use corelog_config::describe::{
@@ -125,7 +127,7 @@ pub(crate) fn describe_resource(
     let keys: Option<BTreeSet<&str>> = keys.map(|keys| keys.iter().map(|key| &**key).collect());
     let is_wanted = |name: &str| keys.as_ref().is_none_or(|keys| keys.contains(name));
     let found = match resource.resource_type {
-        TOPIC => topic(topics, image, &resource.resource_name, &is_wanted),
+        TOPIC => topic(topics, config, image, &resource.resource_name, &is_wanted),
         _ => find(config, image, resource).map(|entries| {
             let wanted = entries.into_iter().filter(|entry| is_wanted(&entry.name));
             wanted.map(|entry| shown(request, entry)).collect()
@@ -176,6 +178,7 @@ fn find(
 
 fn topic(
     topics: &mut Topics<'_>,
+    config: &Config,
     image: &Image,
     topic: &str,
     is_wanted: &dyn Fn(&str) -> bool,
@@ -191,6 +194,11 @@ fn topic(
     for entry in entries.iter_mut().filter(|it| &*it.name == "write.caching" && topic.is_internal())
     {
         entry.value = Some("false".into());
+    }
+    // Whether it holds schemas is looked up only for a request that would delete some.
+    if guarded_schemas(config, image).is_some_and(|it| it.id == topic.id) && is_wanted(PROTECTION) {
+        let at = entries.partition_point(|entry| *entry.name < *PROTECTION);
+        entries.splice(at..at, topics.describe_as_on(PROTECTION));
     }
     Ok(entries)
 }

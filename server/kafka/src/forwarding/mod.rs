@@ -19,10 +19,11 @@ use corelog_wire::error_code::ErrorCode;
 use corelog_wire::header::{decode_response, encode_request};
 use corelog_wire::messages::alter_user_scram_credentials::AlterUserScramCredentialsRequest;
 use corelog_wire::messages::create_topics::{CreatableTopicResult, CreateTopicsRequest};
+use corelog_wire::messages::delete_topics::DeleteTopicsRequest;
 use corelog_wire::messages::{
-    acls, alter_client_quotas, alter_partition_reassignments, create_partitions, delete_topics,
-    describe_quorum, elect_leaders, list_partition_reassignments, unregister_broker,
-    unregister_controller, update_features,
+    acls, alter_client_quotas, alter_partition_reassignments, create_partitions, describe_quorum,
+    elect_leaders, list_partition_reassignments, unregister_broker, unregister_controller,
+    update_features,
 };
 
 use crate::acting::forwarded_copier;
@@ -33,6 +34,7 @@ use crate::client::Client;
 use crate::cost::Cost;
 use crate::limits::Limit;
 use crate::mirror_rules::Sender;
+use crate::protection::deletion::without_schemas;
 use crate::response::ResponseHeader;
 use crate::tiering_rules;
 use crate::translate::{self, ApiError};
@@ -88,7 +90,7 @@ fn route(api: ApiKey) -> Option<fn(UndecodedRequest) -> Response> {
     use list_partition_reassignments::ListPartitionReassignmentsRequest;
     Some(match api {
         ApiKey::CreateTopics => |undecoded| Box::pin(create_topics(undecoded)),
-        ApiKey::DeleteTopics => whole::<delete_topics::DeleteTopicsRequest>,
+        ApiKey::DeleteTopics => |undecoded| Box::pin(delete_topics(undecoded)),
         ApiKey::CreatePartitions => whole::<create_partitions::CreatePartitionsRequest>,
         ApiKey::CreateAcls => whole::<acls::CreateAclsRequest>,
         ApiKey::DeleteAcls => whole::<acls::DeleteAclsRequest>,
@@ -164,6 +166,22 @@ async fn create_topics(undecoded: UndecodedRequest) -> Result<Answer, Close> {
         header.answer(&response, charge)
     };
     broker.shard.offload(answer).await
+}
+
+/// Only a broker can find out whether `_schemas` is protected.
+async fn delete_topics(undecoded: UndecodedRequest) -> Result<Answer, Close> {
+    let (request, call) = undecoded.admit(Cost::<DeleteTopicsRequest>::DEFAULT).await?;
+    let (call, request, mut refused) = without_schemas(call, request).await;
+    if refused.is_empty() {
+        return forward_whole(call, request).await;
+    }
+    let (call, request, response) = forward_decoded(call, request).await?;
+    call.respond_offloaded(move || {
+        let mut response = response.unwrap_or_else(|error| request.refuse(error));
+        response.responses.append(&mut refused);
+        response
+    })
+    .await
 }
 
 /// Splits off the topics that ask for tiering, if the controllers lack it.

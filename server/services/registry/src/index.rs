@@ -29,6 +29,12 @@ impl Index {
         self.0.apply(offset, 0, "", key, value).ok();
     }
 
+    /// Whether no subject has a version.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.has_no_subject()
+    }
+
     /// Whether a version of the subject, or of the subject that it is an alias of, has this schema.
     #[must_use]
     pub fn contains(&self, subject: &str, id: SchemaId) -> bool {

@@ -17,6 +17,7 @@ use crate::controller::admin::{decide, live_config, mode, yield_now};
 use crate::controller::call::{ControllerCall, ControllerHandler};
 use crate::forwarding::refusals::Refuse;
 use crate::mirror_rules::check_growth;
+use crate::protection::deletion::check_at_controller;
 use crate::quotas::controller::ControllerMutations;
 use crate::quotas::mutations::partitions;
 use crate::topic_creation::{self, PARTITIONS};
@@ -130,7 +131,8 @@ impl ControllerHandler for DeleteTopicsRequest {
         let mut quota = mutations(call, &image, 5);
         let (topics, mut refused) = delete_topics::wanted(self.clone());
         let (access, mut responses, mut deleted) = (call.access(), Vec::new(), 0);
-        let topics = access.deletable(&image, topics, &mut refused);
+        let mut topics = access.deletable(&image, topics, &mut refused);
+        check_at_controller(&image, call.is_forwarded, &mut topics, &mut refused);
         for mut portion in delete_topics::portions(&image, topics) {
             portion.retain(|topic| {
                 let admitted = quota.admit(partitions(&image, topic));

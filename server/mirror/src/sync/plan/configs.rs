@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_config::mirror::FAILOVERS;
 use corelog_config::topic::accepts;
+use corelog_metadata::metadata::protection::PROTECTION;
 use corelog_metadata::mirror::SOURCE;
 
 use crate::copy::needs_config;
@@ -36,7 +37,7 @@ const EFFECTIVE: [&str; 11] = [
 ];
 
 /// Copied if the topic sets them on either side.
-const RARE: [&str; 7] = [
+const RARE: [&str; 8] = [
     "compression.gzip.level",
     "compression.lz4.level",
     "compression.zstd.level",
@@ -44,6 +45,7 @@ const RARE: [&str; 7] = [
     "max.decompressed.message.bytes",
     "segment.jitter.ms",
     FAILOVERS,
+    PROTECTION,
 ];
 
 /// Configs to set, or without a value to delete.

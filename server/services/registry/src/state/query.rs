@@ -19,6 +19,10 @@ fn first_place() -> Place {
 }
 
 impl State {
+    pub(crate) fn has_no_subject(&self) -> bool {
+        self.subjects.is_empty()
+    }
+
     pub(crate) fn subject(&self, name: &str) -> Option<&Subject> {
         self.subjects.get(name)
     }

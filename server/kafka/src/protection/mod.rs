@@ -1,0 +1,59 @@
+//! `deletion.protection`: who checks what.
+//!
+//! The metadata refuse the deletion of a topic that sets the config. Only a broker knows the other
+//! two things that matter: its defaults, and whether `_schemas` holds schemas. So a broker checks
+//! those before it forwards a request, and a controller assumes the worst unless a broker has.
+//!
+//! - [`configs`]: changes of the configs of topics and brokers
+//! - [`deletion`]: the deletion of `_schemas`
+
+pub(crate) mod configs;
+pub(crate) mod deletion;
+
+use std::sync::Arc;
+
+use corelog_config::broker::Config;
+use corelog_core::metadata::{Image, Topic, protection};
+use corelog_core::settings::cluster::{HISTORY_LEVEL, supports};
+
+use crate::broker::Broker;
+
+/// How long a request waits to learn whether `_schemas` holds schemas.
+const SCHEMAS_WAIT_MS: u64 = 15_000;
+
+/// `_schemas`, if its schemas protect it. They do not under controllers that lack the config, since
+/// nobody could lift the protection there.
+pub(crate) fn guarded_schemas<'a>(config: &Config, image: &'a Image) -> Option<&'a Arc<Topic>> {
+    let can_lift = config.cluster.is_none()
+        || image.controllers().any(|controller| supports(&controller.features, HISTORY_LEVEL));
+    protection::guarded_schemas(image).filter(|_| can_lift)
+}
+
+/// Whether a controller can rely on the checks of the broker that has forwarded a request.
+fn is_checked(image: &Image, is_forwarded: bool) -> bool {
+    is_forwarded && image.brokers().all(|broker| supports(&broker.features, HISTORY_LEVEL))
+}
+
+/// Whether `_schemas` holds a schema, or cannot be read.
+async fn may_hold_schemas(broker: &Broker) -> bool {
+    let deadline = broker.shard.instant().plus_ms(SCHEMAS_WAIT_MS);
+    broker.shard.until(deadline, broker.schemas.catch_up().done).await.is_none()
+        || !broker.schemas.is_empty()
+}
+
+/// Whether clients must not delete records of this topic. A request looks for schemas only once,
+/// and keeps the result in `holds_schemas`.
+pub(crate) async fn keeps_records(
+    broker: &Broker,
+    name: &str,
+    holds_schemas: &mut Option<bool>,
+) -> bool {
+    let image = broker.image();
+    if guarded_schemas(&broker.config, &image).is_none_or(|schemas| *schemas.name != *name) {
+        return image.topic(name).is_some_and(|topic| protection::is_protected(topic));
+    }
+    match *holds_schemas {
+        Some(holds) => holds,
+        None => *holds_schemas.insert(may_hold_schemas(broker).await),
+    }
+}
