@@ -36,6 +36,7 @@ mod rest;
 mod rights;
 mod separator;
 mod shortcut;
+mod stakes;
 mod unread;
 
 mod acl;

@@ -16,6 +16,7 @@ use crate::group::dead_letter_topic;
 use crate::output::print;
 use crate::progress;
 use crate::separator::pair;
+use crate::stakes::{self, Stakes};
 
 #[derive(Debug, Args)]
 pub(crate) struct SetArguments {
@@ -34,6 +35,9 @@ pub(crate) struct SetArguments {
     /// Have the broker check the changes, and make none
     #[arg(long)]
     dry_run: bool,
+    /// Do not ask on a terminal before settings that delete records
+    #[arg(long)]
+    yes: bool,
     #[command(flatten)]
     client: ClientArguments,
 }
@@ -45,10 +49,13 @@ struct Altered<'a> {
     #[serde(flatten)]
     changes: Changes,
     dry_run: bool,
+    /// Only in a dry run of settings that delete records.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    loss: Option<Stakes>,
 }
 
 pub(super) fn run(arguments: &SetArguments) -> Result<(), Failure> {
-    let SetArguments { resource, set, file, unset, dry_run, client } = arguments;
+    let SetArguments { resource, set, file, unset, dry_run, yes, client } = arguments;
     for (name, _) in set.iter().filter(|(name, value)| is_secret(name) && !value.is_empty()) {
         progress::warn(format_args!(
             "{name} is a secret, and arguments show in the process list; use --file"
@@ -67,9 +74,17 @@ pub(super) fn run(arguments: &SetArguments) -> Result<(), Failure> {
             return Err(Failure::Declined(format!("{resource} is not altered: {why}")));
         }
     }
-    cluster.alter_configs(resource, &changes, *dry_run)?;
+    let mut loss = None;
+    if *dry_run {
+        loss = stakes::of_change(&mut cluster, resource, &changes)?;
+    } else {
+        if !yes {
+            stakes::ask_before_change(&mut cluster, resource, &changes, client.output)?;
+        }
+        cluster.alter_configs(resource, &changes, false)?;
+    }
     let changes = changes.hiding_secrets();
-    print(client.output, &Altered { resource, changes, dry_run: *dry_run })
+    print(client.output, &Altered { resource, changes, dry_run: *dry_run, loss })
 }
 
 /// The settings in the file of `--file`.
@@ -90,6 +105,7 @@ impl fmt::Display for Altered<'_> {
         let done = if self.dry_run { "would alter" } else { "altered" };
         write!(f, "{done} {}", self.resource)?;
         self.changes.set.iter().try_for_each(|setting| write!(f, "\n{setting}"))?;
-        self.changes.unset.iter().try_for_each(|name| write!(f, "\n{name} is not set"))
+        self.changes.unset.iter().try_for_each(|name| write!(f, "\n{name} is not set"))?;
+        self.loss.iter().try_for_each(|loss| write!(f, "\n\n{loss}"))
     }
 }

@@ -10,6 +10,7 @@ use crate::cluster::moves::{self, Outcome};
 use crate::failure::Failure;
 use crate::output::print;
 use crate::separator::pair;
+use crate::stakes::{self, Stakes};
 
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("changes").required(true).multiple(true))]
@@ -34,6 +35,12 @@ pub(crate) struct AlterArguments {
     /// The most bytes a second that each broker sends or receives for new copies, such as 50MiB
     #[arg(long, value_name = "RATE", value_parser = moves::rate, requires = "replication_factor")]
     throttle: Option<i64>,
+    /// Have the broker check the settings, show which records they would delete, and change nothing
+    #[arg(long, conflicts_with = "replication_factor")]
+    dry_run: bool,
+    /// Do not ask on a terminal before settings that delete records
+    #[arg(long)]
+    yes: bool,
     #[command(flatten)]
     client: ClientArguments,
 }
@@ -49,11 +56,28 @@ struct AlteredTopic {
     reassignment: Option<Outcome>,
 }
 
+#[derive(Debug, Serialize)]
+struct Preview<'a> {
+    name: &'a str,
+    #[serde(flatten)]
+    changes: Changes,
+    dry_run: bool,
+    /// Null if the settings keep all records.
+    loss: Option<Stakes>,
+}
+
 pub(super) fn run(arguments: &AlterArguments) -> Result<(), Failure> {
-    let AlterArguments { name, configs, unset, replication_factor, throttle, client } = arguments;
+    let AlterArguments { name, configs, unset, replication_factor, throttle, dry_run, yes, client } =
+        arguments;
     let changes = Changes::new(configs, unset)?;
     let (mut cluster, topic) = (connect(&client.bootstrap)?, Resource::topic(name));
     let has_configs = !configs.is_empty() || !unset.is_empty();
+    if *dry_run {
+        let loss = stakes::of_change(&mut cluster, &topic, &changes)?;
+        return print(client.output, &Preview { name, changes, dry_run: true, loss });
+    } else if has_configs && !yes {
+        stakes::ask_before_change(&mut cluster, &topic, &changes, client.output)?;
+    }
     let mut reassignment = None;
     // The replicas come first: a higher min.insync.replicas would refuse writes during the copy.
     if let Some(factor) = *replication_factor {
@@ -69,14 +93,26 @@ pub(super) fn run(arguments: &AlterArguments) -> Result<(), Failure> {
     print(client.output, &AlteredTopic { name, changes, replication_factor, reassignment })
 }
 
+impl fmt::Display for Preview<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "would alter `{}`", self.name)?;
+        list(f, &self.changes)?;
+        self.loss.iter().try_for_each(|loss| write!(f, "\n\n{loss}"))
+    }
+}
+
+fn list(f: &mut fmt::Formatter<'_>, changes: &Changes) -> fmt::Result {
+    changes.set.iter().try_for_each(|setting| write!(f, "\n{setting}"))?;
+    changes.unset.iter().try_for_each(|name| write!(f, "\n{name} is the broker's"))
+}
+
 impl fmt::Display for AlteredTopic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "altered `{}`", self.name)?;
         if let Some((factor, outcome)) = self.replication_factor.zip(self.reassignment.as_ref()) {
             write!(f, "\nreplication factor {factor}: {}", outcome.summary())?;
         }
-        self.changes.set.iter().try_for_each(|setting| write!(f, "\n{setting}"))?;
-        self.changes.unset.iter().try_for_each(|name| write!(f, "\n{name} is the broker's"))
+        list(f, &self.changes)
     }
 }
 
@@ -107,6 +143,7 @@ mod tests {
             ("--unset a", true),
             ("--replication-factor 3 --throttle 50MiB", true),
             ("--replication-factor 0", false),
+            ("--replication-factor 3 --dry-run", false),
             ("--replication-factor 3 --throttle 0", false),
             ("--unset a --throttle 50MiB", false),
             ("--config a=1 --unset b --unset c", true),

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use clap::Args;
+use corelog_core::metadata::protection::SCHEMAS;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_topics::{
     DeleteTopicState, DeleteTopicsRequest, DeleteTopicsResponse,
@@ -9,18 +11,37 @@ use corelog_wire::messages::delete_topics::{
 use serde::Serialize;
 
 use super::TIMEOUT_MS;
-use crate::client::{ClientArguments, connect};
+use crate::client::{ClientArguments, Resource, connect};
 use crate::confirm::confirm;
 use crate::escape::Escaped;
 use crate::failure::{Failure, check};
 use crate::mirror::topics::mirror_of;
 use crate::output::print;
+use crate::stakes::{Cut, Stakes, check_protection, is_attended};
 
 /// The first version that lists states in place of names.
 const STATES: i16 = 6;
 
-/// The topic in which a schema registry keeps everything.
-const SCHEMAS: &str = "_schemas";
+#[derive(Debug, Args)]
+pub(crate) struct DeleteArguments {
+    /// The topic's name
+    name: String,
+    /// Only show how many records would go, and whether a backup has them
+    #[arg(long)]
+    dry_run: bool,
+    /// Do not ask on a terminal. A script needs this only for `_schemas`
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    client: ClientArguments,
+}
+
+#[derive(Debug, Serialize)]
+struct Preview<'a> {
+    name: &'a str,
+    dry_run: bool,
+    loss: Stakes,
+}
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
 struct DeletedTopic {
@@ -30,11 +51,20 @@ struct DeletedTopic {
     mirror: Option<String>,
 }
 
-pub(super) fn run(name: &str, is_confirmed: bool, client: &ClientArguments) -> Result<(), Failure> {
+pub(super) fn run(arguments: &DeleteArguments) -> Result<(), Failure> {
+    let DeleteArguments { name, dry_run, yes, client } = arguments;
     let mut cluster = connect(&client.bootstrap)?;
     // For its words: a broker refuses a topic that does not exist too.
     let topic = cluster.topic(name)?;
-    if name == SCHEMAS && !is_confirmed {
+    if *dry_run || !yes && is_attended(client.output) {
+        let configs = cluster.configs(&Resource::topic(name)).unwrap_or_default();
+        check_protection(name, &configs, ErrorCode::TopicDeletionDisabled, refused(name))?;
+        let loss = Stakes::of(&mut cluster, &topic, &configs, Cut::Topic);
+        if *dry_run {
+            return print(client.output, &Preview { name, dry_run: true, loss });
+        }
+        loss.ask("the topic")?;
+    } else if name == SCHEMAS && !yes {
         let object = "all schemas of the registry, without which their records cannot be decoded";
         confirm(client.output, "delete", object)?;
     }
@@ -65,13 +95,23 @@ fn request(name: &str, version: i16) -> DeleteTopicsRequest {
     DeleteTopicsRequest { topics, topic_names, timeout_ms: TIMEOUT_MS }
 }
 
+fn refused(name: &str) -> String {
+    format!("topic `{name}` cannot be deleted")
+}
+
 fn deleted(name: &str, response: DeleteTopicsResponse) -> Result<DeletedTopic, Failure> {
-    let what = || format!("topic `{name}` cannot be deleted");
+    let what = || refused(name);
     let Some(topic) = response.responses.into_iter().next() else {
         return Err(Failure::NoAnswer { what: what() });
     };
     check(topic.error_code, topic.error_message, what)?;
     Ok(DeletedTopic { name: name.to_owned(), mirror: None })
+}
+
+impl fmt::Display for Preview<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}\n\nnothing was changed (--dry-run)", self.loss)
+    }
 }
 
 impl fmt::Display for DeletedTopic {

@@ -11,14 +11,15 @@ use corelog_wire::messages::delete_records::{
 use serde::Serialize;
 
 use super::TIMEOUT_MS;
-use crate::client::{ClientArguments, Cluster, EARLIEST, Found, LATEST, Topic, connect};
-use crate::cluster::configs::{self, Kind};
-use crate::confirm::Unasked;
+use crate::client::{
+    ClientArguments, Cluster, Config, EARLIEST, Found, LATEST, Resource, Topic, connect,
+};
 use crate::failure::{Failure, check};
 use crate::mirror::topics::mirror_of;
 use crate::output::{Table, print};
 use crate::place::Place;
 use crate::progress;
+use crate::stakes::{Cut, Stakes, check_protection, is_attended};
 
 /// What stands for the end when the broker is asked, whatever comes until then.
 const END: i64 = -1;
@@ -27,6 +28,10 @@ const END: i64 = -1;
 const WAIT_MS: i32 = 5_000;
 
 const POLICY: &str = "cleanup.policy";
+
+/// What a broker means by POLICY_VIOLATION, for which its response has no message.
+const POLICIES: &str = "the topic is compacted, mirrored or protected; to lift a protection, set \
+                        its config deletion.protection=false";
 
 #[derive(Debug, Args)]
 pub(crate) struct DeleteRecordsArguments {
@@ -42,8 +47,9 @@ pub(crate) struct DeleteRecordsArguments {
     /// Only show what would be deleted
     #[arg(long)]
     dry_run: bool,
-    #[command(flatten)]
-    _yes: Unasked,
+    /// Do not ask on a terminal
+    #[arg(long)]
+    yes: bool,
     #[command(flatten)]
     client: ClientArguments,
 }
@@ -72,6 +78,7 @@ struct Preview {
     name: String,
     dry_run: bool,
     partitions: Vec<Deletion>,
+    loss: Stakes,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -87,14 +94,18 @@ struct Deletion {
 pub(super) fn run(arguments: &DeleteRecordsArguments) -> Result<(), Failure> {
     let mut cluster = connect(&arguments.client.bootstrap)?;
     let topic = cluster.topic(&arguments.name)?;
-    check_topic(&mut cluster, &topic)?;
+    let configs = cluster.configs(&Resource::topic(&topic.name)).unwrap_or_default();
+    check_topic(&mut cluster, &topic, &configs)?;
     let partitions = match arguments.partition {
         Some(index) => vec![topic.partition(index)?.index],
         None => topic.partitions.iter().map(|partition| partition.index).collect(),
     };
     let wanted = offsets(&mut cluster, &topic, &partitions, arguments.before)?;
     if arguments.dry_run {
-        return print(arguments.client.output, &preview(&mut cluster, &topic, &wanted)?);
+        let partitions = preview(&mut cluster, &topic, &wanted)?;
+        let loss = Stakes::of(&mut cluster, &topic, &configs, Cut::Before(&wanted));
+        let preview = Preview { name: topic.name, dry_run: true, partitions, loss };
+        return print(arguments.client.output, &preview);
     }
     // Each leader judges only its own partitions, and a deletion cannot be undone. The preview is
     // left to word the refusal, since the log starts that it needs may wait for the object store.
@@ -102,6 +113,12 @@ pub(super) fn run(arguments: &DeleteRecordsArguments) -> Result<(), Failure> {
         && cluster.offsets(&topic, &partitions, LATEST)?.values().flatten().any(|end| *end < offset)
     {
         preview(&mut cluster, &topic, &wanted)?;
+    }
+    if !arguments.yes && is_attended(arguments.client.output) {
+        let loss = Stakes::of(&mut cluster, &topic, &configs, Cut::Before(&wanted));
+        if !loss.is_nothing() {
+            loss.ask("these records")?;
+        }
     }
     let mut starts = Starts::new();
     let mut result = delete(&mut cluster, &topic, &wanted, &mut starts);
@@ -163,7 +180,8 @@ fn take(
         let (partition, earliest) = (one.partition_index, one.low_watermark);
         let what =
             || format!("records of partition {partition} of `{}` cannot be deleted", topic.name);
-        match check(one.error_code, None, what) {
+        let why = (one.error_code == ErrorCode::PolicyViolation).then(|| POLICIES.into());
+        match check(one.error_code, why, what) {
             Ok(()) => {
                 _ = starts.insert(partition, Start { partition, earliest, unconfirmed: false })
             }
@@ -210,12 +228,10 @@ fn settle(
 
 /// Refuses what a broker would refuse, and names the reason, for which its response has no room.
 /// A user who may not see the topic's configs gets the broker's refusal.
-fn check_topic(cluster: &mut Cluster, topic: &Topic) -> Result<(), Failure> {
+fn check_topic(cluster: &mut Cluster, topic: &Topic, configs: &[Config]) -> Result<(), Failure> {
     let name = topic.name.as_str();
-    let described = cluster.retrying(|cluster| {
-        configs::describe_allowed(cluster.any()?, Kind::Topic, &[name], &[POLICY])
-    })?;
-    let policy = described.found.get(name).and_then(|configs| configs.get(POLICY));
+    let what = format!("records of `{name}` cannot be deleted");
+    let policy = configs.iter().find(|config| config.name == POLICY).and_then(Config::text);
     let why = if let Some(mirror) = mirror_of(cluster, topic) {
         format!("mirror `{mirror}` writes the topic; delete them at the source")
     } else if policy.is_some_and(|policy| policy.contains("compact") && !policy.contains("delete"))
@@ -225,13 +241,12 @@ fn check_topic(cluster: &mut Cluster, topic: &Topic) -> Result<(), Failure> {
              set {POLICY}=compact,delete, with which retention deletes records too"
         )
     } else {
-        return Ok(());
+        return check_protection(name, configs, ErrorCode::PolicyViolation, what);
     };
-    let what = format!("records of `{name}` cannot be deleted");
     Err(Failure::Refused { what, code: ErrorCode::PolicyViolation, message: Some(why.into()) })
 }
 
-fn preview(cluster: &mut Cluster, topic: &Topic, wanted: &Found) -> Result<Preview, Failure> {
+fn preview(cluster: &mut Cluster, topic: &Topic, wanted: &Found) -> Result<Vec<Deletion>, Failure> {
     let indexes: Vec<i32> = wanted.keys().copied().collect();
     let earliest = cluster.offsets(topic, &indexes, EARLIEST)?;
     let latest = cluster.offsets(topic, &indexes, LATEST)?;
@@ -239,8 +254,7 @@ fn preview(cluster: &mut Cluster, topic: &Topic, wanted: &Found) -> Result<Previ
         let end = |ends: &Found| ends.get(index).copied().flatten().unwrap_or(0);
         deletion(topic, *index, *wanted, end(&earliest), end(&latest))
     };
-    let partitions = wanted.iter().map(one).collect::<Result<_, _>>()?;
-    Ok(Preview { name: topic.name.clone(), dry_run: true, partitions })
+    wanted.iter().map(one).collect()
 }
 
 /// As a broker decides: an offset before the log deletes nothing, and one after it is refused.
@@ -322,7 +336,7 @@ impl fmt::Display for Preview {
             let numbers = [i64::from(row.partition), row.earliest, row.deleted, row.kept];
             numbers.map(|number| number.to_string()).to_vec()
         }));
-        write!(f, "{}\n\nnothing was changed (--dry-run)", Table(rows))
+        write!(f, "{}\n\n{}\n\nnothing was changed (--dry-run)", Table(rows), self.loss)
     }
 }
 

@@ -65,15 +65,7 @@ pub(super) enum TopicCommand {
     /// Make a tiered topic continue its remote log, after a conflict has stopped its uploads.
     Reclaim(reclaim::ReclaimArguments),
     /// Delete a topic with all its records.
-    Delete {
-        /// The topic's name
-        name: String,
-        /// Delete `_schemas` without a confirmation; no other topic asks for one
-        #[arg(long)]
-        yes: bool,
-        #[command(flatten)]
-        client: ClientArguments,
-    },
+    Delete(delete::DeleteArguments),
 }
 
 pub(super) fn run(command: TopicCommand) -> Result<(), Failure> {
@@ -91,7 +83,7 @@ pub(super) fn run(command: TopicCommand) -> Result<(), Failure> {
         TopicCommand::DeleteRecords(arguments) => delete_records::run(&arguments),
         TopicCommand::Reclaim(arguments) => reclaim::run(&arguments),
         TopicCommand::SkipDamage(arguments) => skip_damage::run(&arguments),
-        TopicCommand::Delete { name, yes, client } => delete::run(&name, yes, &client),
+        TopicCommand::Delete(arguments) => delete::run(&arguments),
     }
 }
 

@@ -50,6 +50,11 @@ impl<E: Fault> Cluster<E> {
 }
 
 impl ConfigDetails {
+    /// The value that applies if the resource sets none, if that value is known.
+    pub fn value_if_unset(&self) -> Option<&str> {
+        self.default.as_deref()
+    }
+
     fn new(resource: &Resource, result: Described, broker: Option<&[Described]>) -> ConfigDetails {
         // Kafka's number for the source of what is set on the resource itself.
         let (own_source, setting) = match resource.kind {

@@ -200,6 +200,16 @@ impl Resource {
         Resource { kind: ResourceType::Broker, name: "all".to_owned() }
     }
 
+    /// What kind of thing it is.
+    pub fn kind(&self) -> ResourceType {
+        self.kind
+    }
+
+    /// Its name, a broker's number, or `all`.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
     pub(super) fn is_all_brokers(&self) -> bool {
         self.kind == ResourceType::Broker && self.name == "all"
     }
@@ -226,6 +236,11 @@ impl Config {
     /// The value, which is empty for null. `None` if the broker hides it.
     pub fn text(&self) -> Option<&str> {
         (!self.sensitive).then(|| self.value.as_deref().unwrap_or_default())
+    }
+
+    /// Whether a topic sets it, rather than inheriting it.
+    pub fn is_own(&self) -> bool {
+        self.source == "topic"
     }
 
     /// Whether nobody has set it.

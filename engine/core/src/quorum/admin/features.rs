@@ -5,13 +5,16 @@ use std::ops::RangeInclusive;
 
 use crate::metadata::command::FeatureUpdate;
 use crate::metadata::image::{Features, KRAFT_VERSION, METADATA_VERSION};
+use crate::metadata::protection::{PROTECTION, is_protected};
 use crate::metadata::record::{BrokerId, ConfigRecord, ConfigResource};
 use crate::metadata::refusal::{FeatureFault, FeatureRefusal};
 use crate::metadata::registration::cluster_features;
 use crate::metadata::{Image, Record, clear_elr, features};
 use crate::quorum::draft::Draft;
 use crate::quorum::partitions::ELR_VERSION;
-use crate::settings::cluster::{COPIES_LEVEL, CORELOG_LEVELS, CORELOG_VERSION, finalized_level};
+use crate::settings::cluster::{
+    COPIES_LEVEL, CORELOG_LEVELS, CORELOG_VERSION, HISTORY_LEVEL, finalized_level,
+};
 use crate::settings::controller::{KRAFT_LEVEL, MIN_ISR};
 use crate::{mirror, tiered};
 
@@ -81,6 +84,12 @@ pub(crate) fn in_use(image: &Image) -> Option<String> {
 }
 
 fn check_own_level(image: &Image, level: i16) -> Result<(), FeatureFault> {
+    if level < HISTORY_LEVEL.min(finalized_level(image))
+        && let Some(topic) = image.topics_by_id().find(|topic| is_protected(topic))
+    {
+        let why = format!("the topic {} has {PROTECTION}; first unset that", topic.name);
+        return Err(FeatureFault::InUse(why));
+    }
     match level {
         0 => in_use(image).map_or(Ok(()), |why| {
             Err(FeatureFault::InUse(format!(

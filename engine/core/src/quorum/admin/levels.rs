@@ -4,6 +4,8 @@
 //! A new feature adds a level to `settings::cluster`, and its commands to [`needed_level`].
 
 use crate::metadata::command::{Alteration, Configured};
+use crate::metadata::image::Configs;
+use crate::metadata::protection::PROTECTION;
 use crate::metadata::tiering::TieringCommand;
 use crate::metadata::{Command, Image, Record, Refusal};
 use crate::quorum::admin::features::{VoterFeatures, check_nodes, in_use};
@@ -16,7 +18,7 @@ use crate::{mirror, tiered};
 #[must_use]
 pub fn needed_level(command: &Command) -> i16 {
     let makes_copies = match command {
-        _ if asks_for_history(command) => return HISTORY_LEVEL,
+        _ if asks_for_history(command) || protects(command) => return HISTORY_LEVEL,
         Command::CreateTopics(create) => {
             let mut configs = create.topics.iter().flat_map(|topic| &topic.configs);
             configs.any(|(name, value)| value.as_ref().is_some_and(|it| makes_copy(name, it)))
@@ -31,6 +33,21 @@ pub fn needed_level(command: &Command) -> i16 {
 pub(super) fn asks_for_history(command: &Command) -> bool {
     matches!(command, Command::Tiering(TieringCommand::SetConfigs(configs))
         if configs.iter().any(|(name, _)| name == tiered::RAISE_LEVEL))
+}
+
+/// Whether the command protects a topic. An older broker would delete that topic's records.
+fn protects(command: &Command) -> bool {
+    let is_on = |configs: &Configs| tiered::is_true(configs.get(PROTECTION));
+    match command {
+        Command::CreateTopics(create) => {
+            let mut configs = create.topics.iter().flat_map(|topic| &topic.configs);
+            configs.any(|(name, value)| name == PROTECTION && tiered::is_true(value.as_ref()))
+        }
+        Command::AlterConfigs(alter) => {
+            alter.alterations.iter().any(|one| is_on(&one.to) && !is_on(&one.from))
+        }
+        _ => false,
+    }
 }
 
 fn takes_store(command: &Command) -> bool {

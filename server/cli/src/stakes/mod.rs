@@ -1,0 +1,130 @@
+//! What a deletion or a change of configs would cost: how many records go, whether a backup has
+//! them, and the command that brings them back. A person is told that first, and is asked.
+//!
+//! - `count`: the records that go, and those of them that are saved
+//! - `backup`: what becomes of saved records
+//! - `configs`: what a change of configs no longer keeps
+//! - `words`: the sentences
+
+mod backup;
+mod configs;
+mod count;
+mod words;
+
+use std::fmt;
+use std::io::{self, IsTerminal, Write};
+
+use corelog_config::keeping::Loss;
+use corelog_config::shell;
+use corelog_core::metadata::protection::{PROTECTION, SCHEMAS};
+use corelog_wire::error_code::ErrorCode;
+use serde::Serialize;
+
+use crate::client::{Cluster, Config, Found, Topic};
+use crate::confirm::confirm;
+use crate::embedded::is_stdin_terminal;
+use crate::failure::Failure;
+use crate::output::OutputFormat;
+use crate::{clock, escape, orders, progress};
+use backup::Backup;
+pub(crate) use configs::{ask_before_change, of_change};
+use count::Count;
+
+/// The records that a command would delete.
+#[derive(Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Stakes {
+    #[serde(flatten)]
+    count: Count,
+    backup: Backup,
+    /// The same in sentences.
+    summary: Vec<String>,
+    /// The command that brings the saved records back.
+    undo: Option<String>,
+}
+
+/// Which records of a topic go.
+#[derive(Clone, Copy)]
+pub(crate) enum Cut<'a> {
+    /// All, with the topic.
+    Topic,
+    /// Those before these offsets, or before the end where there is none.
+    Before(&'a Found),
+    /// Those that new configs do not keep.
+    Losses(&'a [Loss]),
+}
+
+/// Whether a person could see a question and answer it. Scripts are not asked.
+pub(crate) fn is_attended(format: OutputFormat) -> bool {
+    format == OutputFormat::Text && is_stdin_terminal() && io::stderr().is_terminal()
+}
+
+/// Refuses as a broker would, if the topic sets its protection. `what` cannot be done then.
+pub(crate) fn check_protection(
+    name: &str,
+    configs: &[Config],
+    code: ErrorCode,
+    what: String,
+) -> Result<(), Failure> {
+    let is_on = |one: &Config| one.name == PROTECTION && one.is_own() && one.text() == Some("true");
+    if !configs.iter().any(is_on) {
+        return Ok(());
+    }
+    let lift = shell::command("topic alter", name, &format!("--config {PROTECTION}=false"));
+    let why = format!("the topic is protected; first lift that with `{lift}`");
+    Err(Failure::Refused { what, code, message: Some(why.into()) })
+}
+
+impl Stakes {
+    /// `configs` are empty if the user may not see them.
+    pub(crate) fn of(
+        cluster: &mut Cluster,
+        topic: &Topic,
+        configs: &[Config],
+        cut: Cut<'_>,
+    ) -> Stakes {
+        let (name, count) = (topic.name.as_str(), Count::of(cluster, topic, configs, cut));
+        let mut summary = words::loss(&format!("`{name}`"), cut, &count);
+        if name == SCHEMAS && matches!(cut, Cut::Topic) {
+            summary.push(words::SCHEMAS.to_owned());
+        }
+        let undo = match cut {
+            Cut::Topic => shell::command("topic restore", name, ""),
+            _ => restore_beside(name),
+        };
+        Stakes::new(cluster, count, summary, undo)
+    }
+
+    fn new(cluster: &mut Cluster, count: Count, mut summary: Vec<String>, undo: String) -> Stakes {
+        let backup = Backup::of(cluster, &count);
+        summary.extend(words::backup(backup, &count));
+        let undo = matches!(backup, Backup::Kept { .. }).then_some(undo);
+        Stakes { count, backup, summary, undo }
+    }
+
+    /// Whether it is certain that no record goes.
+    pub(crate) fn is_nothing(&self) -> bool {
+        self.count.records == 0 && self.count.uncounted_partitions == 0
+    }
+
+    /// Tells a person, who must agree to delete `object`.
+    pub(crate) fn ask(&self, object: &str) -> Result<(), Failure> {
+        progress::stop();
+        writeln!(io::stderr(), "{}", escape::lines(&self.to_string()))?;
+        confirm(OutputFormat::Text, "delete", object)?;
+        progress::start();
+        Ok(())
+    }
+}
+
+/// The command that restores a live topic as it is now, under another name.
+fn restore_beside(name: &str) -> String {
+    let now = orders::time(Some(clock::now().0));
+    shell::command("topic restore", name, &format!("--as-of {now} --as={name}-restored"))
+}
+
+impl fmt::Display for Stakes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.summary.join("\n"))?;
+        self.undo.iter().try_for_each(|command| write!(f, "\nTo get them back: {command}"))
+    }
+}
