@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::evidence::{self, Evidence, Member};
-use super::stored::{Return, Sidelining};
+use super::stored::{Relays, Return, Sidelining};
 use super::timings::{Timings, WATCHED};
 use crate::autopilot::history::{Line, Stance};
 use crate::autopilot::settings::{Mode, Settings};
@@ -22,6 +22,11 @@ const MAX_DOUBLINGS: u32 = 6;
 
 /// A broker that is sidelined within so long of its return has relapsed.
 const RELAPSE: u64 = 720;
+
+/// After so many relays, the slowness comes with the load, and sidelining only passes it on. For the
+/// time of a relapse, a broker must then be so many times slower than in the last to be sidelined.
+const MOST_RELAYS: u32 = 3;
+const WORSE: u32 = 3;
 
 /// A broker that is fenced for so long is absent, and no longer sidelined.
 const ABSENCE: u64 = 12;
@@ -44,6 +49,8 @@ pub struct Judge {
     quiet_ms: u64,
     /// For how long it has been fenced.
     absent_ms: u64,
+    /// Whether the slowest broker is not sidelined, as that would only make another slow.
+    is_futile: bool,
 }
 
 #[derive(Debug)]
@@ -85,7 +92,8 @@ impl Judge {
     #[must_use]
     pub fn new(patience_ms: u64) -> Judge {
         let (reports, cases, reviewed_at, quiet_ms, absent_ms) = Default::default();
-        Judge { patience_ms: patience_ms.max(1), reports, cases, reviewed_at, quiet_ms, absent_ms }
+        let (patience_ms, is_futile) = (patience_ms.max(1), false);
+        Judge { patience_ms, reports, cases, reviewed_at, quiet_ms, absent_ms, is_futile }
     }
 
     /// This controller begins to lead. A slow one loses its lease again and again, and would never
@@ -114,9 +122,13 @@ impl Judge {
         let mode = Settings::of(image).mode;
         self.follow(image, mode, now.instant);
         self.weigh(image.sidelined(), step_ms, now);
+        self.is_futile = self.relays(image, now.wall, RELAPSE).is_some_and(|relays| {
+            let is_worse = |(.., it): (_, _, Evidence)| it.us / WORSE > relays.us;
+            relays.count >= MOST_RELAYS && !self.slowest().is_some_and(is_worse)
+        });
         let mut ruling = match Sidelining::of(image) {
             Some(stored) => self.end(&stored, image, mode, now.wall),
-            None if mode == Mode::On => self.sideline(image, now.wall),
+            None if mode == Mode::On && !self.is_futile => self.sideline(image, now.wall),
             None => None,
         }
         .unwrap_or_default();
@@ -182,6 +194,11 @@ impl Judge {
         named.max_by_key(|(.., evidence)| evidence.us)
     }
 
+    /// The relays, if the last was within so many times the patience.
+    fn relays(&self, image: &Image, now: Timestamp, within: u64) -> Option<Relays> {
+        Relays::of(image).filter(|last| now.0.abs_diff(last.at.0) < within * self.patience_ms)
+    }
+
     fn sideline(&self, image: &Image, at: Timestamp) -> Option<Ruling> {
         let (broker, epoch, evidence) = self.slowest()?;
         let is_recent = |last: &Return| at.0.abs_diff(last.at.0) < RELAPSE * self.patience_ms;
@@ -200,6 +217,7 @@ impl Judge {
     }
 
     fn end(&self, stored: &Sidelining, image: &Image, mode: Mode, at: Timestamp) -> Option<Ruling> {
+        let mut records = stored.end(at);
         let why = if mode != Mode::On {
             format!("autopilot is set to {}", mode.name())
         } else if !stored.is_current(image) {
@@ -212,13 +230,19 @@ impl Judge {
             // This wait doubles too, since slowness that comes with a load follows its leaderships.
             let has_recovered = self.quiet_ms >= self.quiet_time_ms(stored) / QUIET;
             let is_free = has_recovered || self.absent_ms >= self.patience_ms;
-            let (other, ..) = self.slowest().filter(|_| is_free)?;
+            let (other, _, evidence) = self.slowest().filter(|_| is_free)?;
+            let is_new = self.cases[&other].verdict.is_some_and(|(since, _)| since > stored.at);
+            if has_recovered && is_new {
+                let earlier = self.relays(image, at, 2 * RELAPSE).map_or(0, |last| last.count);
+                let (count, us) = (earlier.saturating_add(1), evidence.us.max(stored.evidence.us));
+                records.push(Relays { at, count, us }.record());
+            }
             let state = if has_recovered { "has recovered" } else { "is fenced" };
             format!("it {state}, and broker {} is slow now", other.0)
         };
         let text = format!("broker {} is no longer sidelined: {why}", stored.broker.0);
         let action = Some(line(at, Stance::Did, text));
-        Some(Ruling { records: stored.end(at), action, warnings: Vec::new() })
+        Some(Ruling { records, action, warnings: Vec::new() })
     }
 
     fn statements(&self, image: &Image) -> Vec<Statement> {
@@ -228,6 +252,11 @@ impl Judge {
             (Mode::Off, _) => return all,
             (Mode::Advise, _) => (Stance::Advises, "with autopilot=on it would be sidelined"),
             (Mode::On, Some(_)) => (Stance::Declines, "only one broker is sidelined at a time"),
+            (Mode::On, None) if self.is_futile => (
+                Stance::Declines,
+                "it is not sidelined, since the slowness has followed the leaderships from broker \
+                 to broker: the cluster may be overloaded",
+            ),
             (Mode::On, None) => (Stance::Declines, "it is sidelined if that goes on"),
         };
         for (&broker, case) in &self.cases {

@@ -1,4 +1,5 @@
-//! The sidelined broker, and the last return of each broker that has been sidelined.
+//! The sidelined broker, the last return of each broker that has been sidelined, and how often
+//! slowness has passed from one to the next.
 //!
 //! They are configs of Kafka's unknown resource type, which Java brokers and earlier releases
 //! ignore. A later release may append fields to their values.
@@ -13,6 +14,7 @@ const RESOURCE_NAME: &str = "corelog.slow";
 
 /// The config of the [`Sidelining`]. That of a [`Return`] is named after the broker's id.
 const SIDELINED: &str = "sidelined";
+const RELAYS: &str = "relays";
 
 /// The decision to sideline a broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +33,16 @@ pub(super) struct Sidelining {
 pub(super) struct Return {
     pub(super) at: Timestamp,
     pub(super) relapses: u32,
+}
+
+/// The times in a row that a sidelined broker has recovered, and another has turned slow instead.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Relays {
+    /// Of the last.
+    pub(super) at: Timestamp,
+    pub(super) count: u32,
+    /// The greater figure against its two brokers.
+    pub(super) us: u32,
 }
 
 fn config(name: String, value: Option<String>) -> Record {
@@ -80,6 +92,18 @@ impl Return {
         let mut fields = image.private_config(RESOURCE_NAME, &broker.0.to_string())?.split(' ');
         let at = Timestamp(fields.next()?.parse().ok()?);
         Some(Return { at, relapses: fields.next()?.parse().ok()? })
+    }
+}
+
+impl Relays {
+    pub(super) fn of(image: &Image) -> Option<Relays> {
+        let mut fields = image.private_config(RESOURCE_NAME, RELAYS)?.split(' ');
+        let at = Timestamp(fields.next()?.parse().ok()?);
+        Some(Relays { at, count: fields.next()?.parse().ok()?, us: fields.next()?.parse().ok()? })
+    }
+
+    pub(super) fn record(self) -> Record {
+        config(RELAYS.to_owned(), Some(format!("{} {} {}", self.at.0, self.count, self.us)))
     }
 }
 

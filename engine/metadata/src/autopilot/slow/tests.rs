@@ -350,13 +350,25 @@ fn a_broker_that_is_often_fenced_is_sidelined_until_it_stays_away() {
 }
 
 #[test]
-fn slowness_that_follows_the_leaderships_moves_them_ever_more_rarely() {
-    let mut model = Model::new(3, 7);
-    model.run(10);
-    for _ in 0..3_600 {
-        let leader = usize::from(model.sidelined() == Some(0));
-        (model.machines[leader].write, model.machines[1 - leader].write) = (300, 2);
-        model.run(1);
+fn slowness_that_follows_the_leaderships_soon_leaves_them_alone() {
+    for brokers in [3, 9] {
+        let (mut model, mut leader) = (Model::new(brokers, 7), 0);
+        model.run(10);
+        let count = |model: &Model| model.log.iter().filter(|it| it.contains("no longer")).count();
+        for second in 0..5_400 {
+            model.machines[leader].write = 2;
+            leader = (leader + usize::from(model.sidelined() == Some(leader))) % brokers;
+            model.machines[leader].write = 300;
+            model.run(1);
+            if second == 1_800 {
+                assert_eq!((count(&model), model.stances()), (3, vec![Stance::Declines]));
+                model.judge = Judge::new(5_000);
+            }
+        }
+        assert_eq!(count(&model), 4, "one more attempt after an hour: {:?}", model.log);
+        // A broker that is far slower has a fault of its own.
+        let broken = (leader + 1) % brokers;
+        model.machines[broken].write = 3_000;
+        assert!(model.until(Some(broken)) < 15);
     }
-    assert!(model.log.iter().filter(|it| it.contains("no longer")).count() < 25, "{:?}", model.log);
 }
