@@ -5,17 +5,22 @@ from dataclasses import dataclass, replace
 from .failover import FAILURES
 from .matrix import CORELOG, DURABLE, JOURNALS, KAFKA, RAW_DISK, ROWS, SPARES, STEADY, STORED
 from .parts import (
+    BEFORE_P50,
     BROKER_CPU,
     COMMITS,
     FAILOVER,
     FIRST_HOUR,
     FOUR_READERS,
+    FROZEN,
     HEADLINE,
     JAVA_WAIT,
+    LATE_P50,
+    LATE_P99,
     MAX_P99_MS,
     MB_S,
     MEAN,
     MIRROR,
+    NAMED_S,
     ONE_READER,
     OTHER,
     P50,
@@ -27,8 +32,10 @@ from .parts import (
     PRODUCTION,
     QUEUES,
     RECORDS,
+    RECOVERED_S,
     RESTART,
     SERVICES,
+    SLOW_NODE,
     SPREAD,
     SUSTAINED,
     TIERING,
@@ -156,6 +163,13 @@ TABLES = {
         *(cost(FAILOVER, name, f"{FAILURES[name].title}, impatient producer, ms", LONGEST_WAIT)
           for name in ("kill", "kill-quorum", "pause")),
         restarted("Restart with 9,990 partitions, ms", "kill -9: every partition, ms"),
+    ]),
+    "slow-node": Table([
+        replace(cost(SLOW_NODE, FROZEN, "Until it is named, s", NAMED_S), other=None),
+        cost(SLOW_NODE, FROZEN, "Until p50 is within twice the normal, s", RECOVERED_S),
+        cost(SLOW_NODE, FROZEN, "Normal p50, ms", BEFORE_P50),
+        cost(SLOW_NODE, FROZEN, "Last 10 s, p50, ms", LATE_P50),
+        cost(SLOW_NODE, FROZEN, "The same, p99, ms", LATE_P99),
     ]),
     "costs": Table([
         restarted("Idle broker, resident MiB", "first start: idle memory, MiB"),

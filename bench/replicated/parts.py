@@ -1,7 +1,7 @@
 """The report's parts, their loads, and the names of their metrics."""
 
 HEADLINE, MATRIX, FIRST_HOUR, PRODUCTION = "headline", "matrix", "first-hour", "production"
-FAILOVER, PARTITIONS, QUEUES = "failover", "partitions", "queues"
+FAILOVER, SLOW_NODE, PARTITIONS, QUEUES = "failover", "slow-node", "partitions", "queues"
 # Each of these is measured by the script of its name in bench/.
 SERVICES, MIRROR, TIERING = "services", "mirror", "tiering"
 # In place of a system: the disk or the broker that stores nothing, and side B of a script's row.
@@ -35,12 +35,17 @@ PIPELINE, EXACTLY_ONCE = "pipeline", "exactly-once"
 
 RESTART, SPREAD = "restart", "spread"
 
+FROZEN = "frozen"
+NAMED_S, RECOVERED_S, RETURNED_S = "named, s", "recovered, s", "full ISRs again, s"
+BEFORE_P50, LATE_P50, LATE_P99 = "before: p50, ms", "late: p50, ms", "late: p99, ms"
+
 # The loads of all parts but the matrix.
 PARTS = {
     HEADLINE: [*LIGHT_LOADS, *HEAVY_LOADS],
     FIRST_HOUR: list(dict.fromkeys([*NEW_TOPICS, *TOOLS, *BACKGROUND, GROWTH])),
     PRODUCTION: [PIPELINE, EXACTLY_ONCE],
     FAILOVER: ["kill", "kill-quorum", "pause", "pause-quorum", "rolling"],
+    SLOW_NODE: [FROZEN],
     PARTITIONS: [RESTART, SPREAD],
     QUEUES: ["queue-batches-64k", "queue-single-64k"],
     SERVICES: ["scaling", "rest", "validation"],

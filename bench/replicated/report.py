@@ -48,6 +48,7 @@ from .parts import (
     PARTS,
     PRODUCTION,
     QUEUES,
+    SLOW_NODE,
 )
 from .production import measure_production
 from .publish import DATA, blocks, publish
@@ -57,6 +58,7 @@ from .rounds import Rounds
 from .runner import Runner
 from .scenarios import BOUND, IN_FLIGHT, LONGEST_WAIT, Readings, measure_disk
 from .scripted import measure_scripted
+from .slow_node import measure_slow_node
 from .systems import BROKERS, MACHINE_MIB, BenchCluster
 from .topics import Topic
 
@@ -206,6 +208,8 @@ class Report(Runner):
             measure_production(self, names)
         elif part == FAILOVER:
             self.measure_failover(names)
+        elif part == SLOW_NODE:
+            measure_slow_node(self)
         elif part == PARTITIONS:
             measure_partitions(self, names)
         elif part == QUEUES:

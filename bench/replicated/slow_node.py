@@ -2,7 +2,8 @@
 
     scripts/python -m bench.replicated.slow_node BINARY [--system corelog|kafka] [--controller]
 
-It prints a table, and takes about three minutes for both systems.
+It prints a table, and takes about three minutes for both systems. `scripts/compare --report
+slow-node` measures the same for bench/RESULTS.md.
 """
 
 import argparse
@@ -26,7 +27,18 @@ from tests.cluster.slowness import pauses
 
 from .common import OUT, log
 from .failover import REPLICAS
-from .systems import SYSTEMS, BenchCluster, Setup, default_memory_mib
+from .parts import (
+    BEFORE_P50,
+    FROZEN,
+    LATE_P50,
+    LATE_P99,
+    NAMED_S,
+    RECOVERED_S,
+    RETURNED_S,
+    SLOW_NODE,
+)
+from .runner import Runner
+from .systems import BROKERS, SYSTEMS, BenchCluster, Setup, default_memory_mib
 
 TOPIC = "slow"
 # Each tick sends one record of 100 bytes to each partition, whatever is still in flight.
@@ -35,6 +47,7 @@ WARM_UP_S = {"corelog": 5, "kafka": 20}
 BEFORE_S, FAULT_S, AFTER_S = 10, 40, 5
 # The end of the fault that counts as its steady state.
 LATE_S = 10
+BEFORE, LATE = "Before", f"Last {LATE_S} s of the fault"
 # Producers have recovered once the median of each later second is within this factor of normal.
 RECOVERED = 2
 POLL_S = 0.1
@@ -133,14 +146,29 @@ def measure(cluster: BenchCluster, system: str, is_controller: bool) -> Outcome:
         returned = time.monotonic()
         time.sleep(AFTER_S)
     windows = {
-        "Before": (began - BEFORE_S, began),
+        BEFORE: (began - BEFORE_S, began),
         "Until named": (began, began + (named_s or FAULT_S)),
-        f"Last {LATE_S} s of the fault": (began + FAULT_S - LATE_S, began + FAULT_S),
+        LATE: (began + FAULT_S - LATE_S, began + FAULT_S),
         "After the return": (returned, returned + AFTER_S)}
     latencies = {name: load.between(*window) for name, window in windows.items()}
     phases = {name: (statistics.median(ms), statistics.quantiles(ms, n=100)[-1])
               for name, ms in latencies.items()}
     return Outcome(named_s, recovered_s(load, began), returned - ended, phases)
+
+
+def measure_slow_node(runner: Runner) -> None:
+    """The report's part. A round has new clusters, and the fault's length stands for never."""
+    for systems in runner.rounds(runner.systems):
+        for system in systems:
+            with (runner.attempt(f"{FROZEN}, {system}"),
+                  runner.cluster(system, BROKERS, has_tmpfs=False, part=SLOW_NODE) as cluster):
+                found = measure(cluster, "kafka" if cluster.is_kafka else "corelog", False)
+                named, recovered = (FAULT_S if seconds is None else seconds
+                                    for seconds in (found.named_s, found.recovered_s))
+                runner.record_values(f"{FROZEN}/{SLOW_NODE}", system, {
+                    NAMED_S: named, RECOVERED_S: recovered, RETURNED_S: found.returned_s,
+                    BEFORE_P50: found.phases[BEFORE][0], LATE_P50: found.phases[LATE][0],
+                    LATE_P99: found.phases[LATE][1]})
 
 
 def table(outcomes: dict[str, Outcome]) -> str:

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use corelog_core::autopilot::report::{LISTED, Report};
 use corelog_core::id::{Instant, Now, PartitionIndex, ShardId, Ticket, TopicId, TopicPartition};
@@ -20,6 +21,8 @@ struct Node {
     shards: Vec<Shard>,
     now: Now,
     replies: Vec<Reply>,
+    /// The time of each step.
+    steps: Vec<Duration>,
 }
 
 impl Node {
@@ -32,8 +35,12 @@ impl Node {
             let directories = directories.clone();
             Shard::new(ShardSetup { id: ShardId(id), shards: 2, directories, ..small })
         };
-        let mut node =
-            Node { shards: vec![shard(0), shard(1)], now: Now::default(), replies: vec![] };
+        let mut node = Node {
+            shards: vec![shard(0), shard(1)],
+            now: Now::default(),
+            replies: vec![],
+            steps: vec![],
+        };
         for at in 0..2 {
             let found = FileSystem { id: at.into(), capacity: 4 * FREE, spare_bytes: SPARE };
             node.step(ShardId(at), Event::DiskFree(FREE));
@@ -46,7 +53,9 @@ impl Node {
         let mut events = VecDeque::from([(shard, event)]);
         while let Some((at, event)) = events.pop_front() {
             let mut fx = Effects::default();
+            let began = std::time::Instant::now();
             self.shards[usize::from(at.0)].step(self.now, event, &mut fx);
+            self.steps.push(began.elapsed());
             events.extend(fx.messages.drain(..).map(|(to, it)| (to, Event::Message(at, it))));
             self.replies.extend(fx.replies.drain(..).map(|(_, reply)| reply));
         }
@@ -78,6 +87,33 @@ fn a_report_is_bounded_and_takes_a_step_for_every_thousand_logs() {
         let disks = report.disks.iter().map(|it| (it.file_system, it.free, it.replicas));
         assert_eq!(Vec::from_iter(disks), [(0, free, 0), (1, free, partitions)]);
         assert_eq!(report.disks[1].listed.len(), 2 * LISTED);
+    }
+}
+
+/// Each step counts with its best time in several rounds, since other programs disturb some.
+#[test]
+#[ignore = "for timing"]
+fn time_of_a_report() {
+    for partitions in [10_000, 100_000] {
+        let mut node = Node::new(2, partitions);
+        let rounds = [1_000, 31_000, 61_000, 91_000, 121_000].map(|ms| {
+            node.now.instant = Instant(0).plus_ms(ms);
+            node.steps.clear();
+            node.step(ShardId(0), Event::Tick);
+            (1..partitions / 1_000).for_each(|_| node.step(ShardId(1), Event::Tick));
+            let steps = node.steps.clone();
+            assert_eq!(node.report().map(|(_, age)| age), Some(0));
+            steps
+        });
+        let best = |step: usize| rounds.iter().filter_map(|all| all.get(step)).min().copied();
+        let steps = Vec::from_iter((0..).map_while(best));
+        let (longest, sum) = (steps.iter().max().expect("steps"), steps.iter().sum::<Duration>());
+        let worst = rounds.iter().flatten().max().expect("steps");
+        println!(
+            "{partitions} logs on a shard: {} steps of {sum:.2?} in all, the longest {longest:.2?} \
+             ({worst:.2?} in the worst round)",
+            steps.len()
+        );
     }
 }
 
