@@ -56,6 +56,19 @@ pub fn is_for_java_brokers(name: &str) -> bool {
     }
 }
 
+/// Whether a broker config is known neither as Corelog's nor as Kafka's, although a cluster would
+/// store it.
+#[must_use]
+pub fn is_unknown(name: &str) -> bool {
+    find_dynamic(name).is_none() && is_for_java_brokers(name) && !name.starts_with("mirror.")
+}
+
+/// The broker setting that an unknown name may be a slip for.
+#[must_use]
+pub fn nearest_broker(name: &str) -> Option<&'static str> {
+    nearest(name, broker().chain(ALTERABLE).map(|row| row.name).chain(kafka_only::names()))
+}
+
 /// The broker setting of this name or alias.
 #[must_use]
 pub fn find_broker(name: &str) -> Option<&'static Setting> {

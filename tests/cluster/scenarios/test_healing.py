@@ -117,10 +117,10 @@ def test_without_a_spare_the_replicas_are_rebuilt_and_status_warns(stage: Stage)
     dead = stage.admin.active_controller()
     bury(stage, dead)
     await_rebuild(stage, dead)
-    await_finding(stage, "voter_not_replaced", "no further voter may fail")
+    await_finding(stage, "voter_silent", "no spare controller runs; no further voter may fail")
     until(lambda: require(tolerated_failures(stage) == 0, "a voter may fail"))
     kinds = {one["kind"] for one in ask_status(stage.cluster)[1]}
-    assert not kinds & {"under_replicated", "under_min_isr", "offline"}, kinds
+    assert not kinds & {"under_replicated", "under_min_isr", "offline", "voter_not_replaced"}, kinds
     check_workload(stage)
     # What an operator would do next must not look like a cure.
     corelog(stage, f"cluster decommission {dead.id}")

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::autopilot::report::{Disk, Figures, Report};
 use crate::autopilot::space::{self, BALANCE_LIMIT};
+use crate::balance::thresholds::NOISE_LOAD;
 use crate::balance::{Broker, Partition};
 use crate::id::TopicPartition;
 use crate::metadata::record::BrokerId;
@@ -72,6 +73,12 @@ pub(crate) fn is_plausible(report: &Report) -> bool {
         && total(report).whole_load() <= most_load
         && report.disks.len() <= MOST_DISKS
         && report.disks.iter().all(is_possible)
+}
+
+/// Whether a broker's whole load is too small to cause a move.
+#[must_use]
+pub fn is_idle(report: &Report) -> bool {
+    total(report).whole_load() <= NOISE_LOAD
 }
 
 /// The shards of a broker.

@@ -40,6 +40,7 @@ pub(super) fn run(arguments: &BalanceArguments) -> Result<(), Failure> {
     let mut cluster = connect(&client.bootstrap)?;
     let survey = cluster.retrying(Survey::complete)?;
     if !cancel {
+        let survey = moves::reports::await_current(&mut cluster, survey, moves.dry_run)?;
         return print(client.output, &moves::relocate(&mut cluster, survey, Goal::Balance, moves)?);
     }
     let (cancelled, skipped): (Vec<Move>, Vec<Move>) =

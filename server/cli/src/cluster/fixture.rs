@@ -1,5 +1,10 @@
 //! Surveys for tests.
 
+use corelog_core::autopilot::report::{Disk, Figures, Report as Measured};
+use corelog_core::id::{PartitionIndex, TopicId, TopicPartition};
+use corelog_core::metadata::record::DirectoryId;
+use corelog_wire::messages::autopilot::AutopilotState;
+
 use super::configs::{Configs, MIN_ISR};
 use super::nodes::{Report, View};
 use super::quorum::{Quorum, Replica, State};
@@ -41,6 +46,35 @@ impl Survey {
         };
         (1..=3).for_each(|id| survey.add_broker(id, "broker,controller"));
         survey.add_topic("t", &[&[1, 2, 3], &[2, 3, 1], &[3, 1, 2]]);
+        survey
+    }
+
+    /// Three brokers, with two partitions of one replica each. Those of broker 1 are hot.
+    pub(super) fn with_loads(capacities: [u64; 3], hot: u64) -> Survey {
+        let mut survey = Survey::healthy();
+        survey.topics.clear();
+        survey.add_topic("u", &[&[1], &[1], &[2], &[2], &[3], &[3]]);
+        survey.topic_configs.clear();
+        for (id, capacity) in (1_u32..).zip(capacities) {
+            let mut disk = Disk {
+                id: DirectoryId([1; 16]),
+                file_system: id.into(),
+                capacity: capacity << 30,
+                free: (capacity - 2) << 30,
+                shards: 1,
+                replicas: 0,
+                total: Figures::default(),
+                listed: Vec::new(),
+            };
+            for index in [2 * id - 2, 2 * id - 1].map(PartitionIndex) {
+                let load = if id == 1 { hot } else { 0 };
+                let partition = TopicPartition { topic: TopicId([0; 16]), index };
+                disk.add(partition, Figures { bytes: 1 << 30, load, leader_load: load });
+            }
+            let report = Some(Measured { disks: vec![disk], ..Measured::default() }.encode());
+            let state = AutopilotState { report, ..AutopilotState::default() };
+            survey.report_mut(id.cast_signed()).disks.autopilot = Some(state);
+        }
         survey
     }
 

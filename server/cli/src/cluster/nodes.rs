@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use corelog_client::ClientError;
 use corelog_core::autopilot::report::Report as Measured;
+use corelog_core::autopilot::settings::MODE;
 use corelog_core::settings::controller::{CORELOG_VERSION, DRAINED_NODES};
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
@@ -67,7 +68,7 @@ pub(crate) fn symptom(failure: &Failure) -> String {
 
 /// The defaults of all brokers that the cluster commands use.
 pub(super) fn defaults(node: &mut Connection) -> Result<Configs, Failure> {
-    let keys = [&THROTTLED_RATES[..], &[TEMPORARY_THROTTLE, DRAINED_NODES]].concat();
+    let keys = [&THROTTLED_RATES[..], &[TEMPORARY_THROTTLE, DRAINED_NODES, MODE]].concat();
     Ok(configs::describe(node, Kind::Broker, &[""], &keys)?
         .into_values()
         .next()

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use corelog_client::{properties_from, read_properties};
 use corelog_config::security::is_secret;
+use corelog_config::table;
 use corelog_core::group::redrive::TOPIC_CONFIG;
 use serde::Serialize;
 
@@ -65,6 +66,9 @@ pub(super) fn run(arguments: &SetArguments) -> Result<(), Failure> {
     all.retain(|(name, _)| set.iter().all(|(argument, _)| argument != name));
     all.extend_from_slice(set);
     let changes = Changes::new(&all, unset)?;
+    let names = changes.set.iter().map(|setting| setting.name.as_str());
+    let unknown = unknown_names(names.filter(|_| resource.is_broker()))
+        .map_err(|why| Failure::Declined(format!("{resource} is not altered: {why}")))?;
     let mut cluster = connect(&client.bootstrap)?;
     let named = changes.set.iter().find(|setting| setting.name == TOPIC_CONFIG);
     if let Some(topic) = named.map(|setting| setting.value.trim()).filter(|it| !it.is_empty()) {
@@ -83,8 +87,23 @@ pub(super) fn run(arguments: &SetArguments) -> Result<(), Failure> {
         }
         cluster.alter_configs(resource, &changes, false)?;
     }
+    for name in unknown {
+        progress::warn(format_args!(
+            "there is no setting `{name}`; only a plug-in of a Java broker could read it"
+        ));
+    }
     let changes = changes.hiding_secrets();
     print(client.output, &Altered { resource, changes, dry_run: *dry_run, loss })
+}
+
+/// Brokers store any name, as Kafka's do. So the command refuses one that looks like a slip.
+fn unknown_names<'a>(names: impl Iterator<Item = &'a str>) -> Result<Vec<&'a str>, String> {
+    let checked = names.filter(|name| table::is_unknown(name)).map(|name| {
+        table::nearest_broker(name).map_or(Ok(name), |meant| {
+            Err(format!("there is no setting `{name}`; did you mean `{meant}`?"))
+        })
+    });
+    checked.collect()
 }
 
 /// The settings in the file of `--file`.
@@ -107,5 +126,30 @@ impl fmt::Display for Altered<'_> {
         self.changes.set.iter().try_for_each(|setting| write!(f, "\n{setting}"))?;
         self.changes.unset.iter().try_for_each(|name| write!(f, "\n{name} is not set"))?;
         self.loss.iter().try_for_each(|loss| write!(f, "\n\n{loss}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slip_in_a_brokers_config_is_refused_and_a_strange_name_is_noted() {
+        for (name, expected) in [
+            ("autopilot", Ok(0)),
+            ("drained.nodes", Ok(0)),
+            ("listener.name.internal.max.connections", Ok(0)),
+            ("follower.replication.throttled.rate", Ok(0)),
+            ("acme.reporter.colour", Ok(1)),
+            ("autopilt", Err("`autopilot`")),
+            ("autopilot.intervall.ms", Err("`autopilot.interval.ms`")),
+            ("min.insync.replica", Err("`min.insync.replicas`")),
+        ] {
+            match (unknown_names([name].into_iter()), expected) {
+                (Ok(unknown), Ok(count)) => assert_eq!(unknown.len(), count, "{name}"),
+                (Err(why), Err(meant)) => assert!(why.contains(meant), "{why}"),
+                (found, _) => panic!("{name}: {found:?}"),
+            }
+        }
     }
 }

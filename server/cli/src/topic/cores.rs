@@ -8,6 +8,7 @@ use corelog_wire::messages::describe_log_dirs::{
 };
 use serde::Serialize;
 
+use super::directories::Directories;
 use super::sizes::Sizes;
 use crate::client::{Cluster, Partition, Topic};
 
@@ -25,11 +26,17 @@ pub(super) struct Cores(BTreeMap<i32, BTreeMap<i32, u16>>);
 
 impl Cores {
     /// Asks the topic's brokers, except the `silent` ones. A failure only leaves a gap: another
-    /// broker may refuse the request, or lack the API. The same responses have the sizes.
-    pub(super) fn ask(cluster: &mut Cluster, topic: &Topic, silent: &[i32]) -> (Cores, Sizes) {
+    /// broker may refuse the request, or lack the API. The same responses have the sizes and
+    /// the directories.
+    pub(super) fn ask(
+        cluster: &mut Cluster,
+        topic: &Topic,
+        silent: &[i32],
+    ) -> (Cores, Sizes, Directories) {
         let brokers = topic.partitions.iter().flat_map(|partition| &partition.replicas);
         let brokers: BTreeSet<i32> = brokers.copied().filter(|id| !silent.contains(id)).collect();
         let (mut cores, mut sizes) = (Cores::default(), Sizes::default());
+        let mut directories = Directories::default();
         for node in brokers {
             let hosted = topic.partitions.iter().filter(|one| one.replicas.contains(&node));
             let partitions = hosted.map(|partition| partition.index).collect();
@@ -43,10 +50,11 @@ impl Cores {
             };
             if let Ok(response) = cluster.briefly(node, |broker| Ok(broker.call(&request)?)) {
                 sizes.add(&response);
+                directories.add(node, &response);
                 cores.add(node, response);
             }
         }
-        (cores, sizes)
+        (cores, sizes, directories)
     }
 
     fn add(&mut self, broker: i32, response: DescribeLogDirsResponse) {

@@ -6,6 +6,7 @@ use corelog_core::mirror;
 use serde::Serialize;
 
 use super::cores::{self, Cores, ReplicaCore};
+use super::directories::{self, ReplicaDirectory};
 use super::open::{self, OpenTransaction};
 use super::replicas::{self, Replicas, Survey};
 use super::sizes::Size;
@@ -32,6 +33,9 @@ struct TopicDescription {
     /// Whether the table has the columns of replication.
     #[serde(skip)]
     is_in_cluster: bool,
+    /// Whether it has that of the directories.
+    #[serde(skip)]
+    has_directories: bool,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -50,13 +54,14 @@ struct PartitionRow {
     replication: Replicas,
     /// Of each replica.
     cores: Vec<ReplicaCore>,
+    directories: Vec<ReplicaDirectory>,
 }
 
 pub(super) fn run(name: &str, has_configs: bool, client: &ClientArguments) -> Result<(), Failure> {
     let mut cluster = connect(&client.bootstrap)?;
     let topic = cluster.topic(name)?;
     let survey = Survey::take(&mut cluster, &topic)?;
-    let (cores, sizes) = Cores::ask(&mut cluster, &topic, &survey.silent);
+    let (cores, sizes, directories) = Cores::ask(&mut cluster, &topic, &survey.silent);
     let mut led: Vec<i32> = led_partitions(&topic, &survey.silent);
     led.retain(|index| !sizes.of(name, *index).remote.is_some_and(|remote| remote.held));
     let earliest = cluster.known_starts(&topic, &led)?;
@@ -66,9 +71,11 @@ pub(super) fn run(name: &str, has_configs: bool, client: &ClientArguments) -> Re
     configs.retain(|config| !config.is_default());
     let mut description = TopicDescription::new(&topic, &earliest, &latest, configs, &survey);
     description.is_in_cluster = cluster.has_several_brokers();
+    description.has_directories = directories.are_several;
     description.open_transactions = open::find(&mut cluster, &topic, &latest)?;
     for (row, partition) in description.partitions.iter_mut().zip(&topic.partitions) {
         row.cores = cores.of(partition);
+        row.directories = directories.of(partition);
         row.size = sizes.of_replicas(name, partition);
     }
     description.size = Size::total(description.partitions.iter().map(|row| row.size));
@@ -101,6 +108,7 @@ impl TopicDescription {
             size: Size::default(),
             replication: survey.replicas(partition),
             cores: Vec::new(),
+            directories: Vec::new(),
         };
         let mirror = configs.iter().find(|one| one.name == mirror::NAME).and_then(Config::text);
         TopicDescription {
@@ -113,6 +121,7 @@ impl TopicDescription {
             open_transactions: Vec::new(),
             configs,
             is_in_cluster: false,
+            has_directories: false,
         }
     }
 }
@@ -139,6 +148,12 @@ impl fmt::Display for TopicDescription {
             rows[0].push("core".to_owned());
             for (row, partition) in rows[1..].iter_mut().zip(&self.partitions) {
                 row.push(cores::cell(&partition.cores, self.is_in_cluster));
+            }
+        }
+        if self.has_directories {
+            rows[0].push("directory".to_owned());
+            for (row, partition) in rows[1..].iter_mut().zip(&self.partitions) {
+                row.push(directories::cell(&partition.directories, self.is_in_cluster));
             }
         }
         Table(rows).fmt(f)?;

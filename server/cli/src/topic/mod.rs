@@ -8,6 +8,7 @@ mod delete;
 mod delete_records;
 mod describe;
 mod details;
+mod directories;
 mod grow;
 mod list;
 mod move_replica;

@@ -180,6 +180,11 @@ fn described(
 }
 
 impl Resource {
+    /// Whether it is a broker, or all of them.
+    pub fn is_broker(&self) -> bool {
+        self.kind == ResourceType::Broker
+    }
+
     /// The topic of this name.
     pub fn topic(name: &str) -> Resource {
         Resource { kind: ResourceType::Topic, name: name.to_owned() }

@@ -23,6 +23,8 @@ fn three_brokers_give_a_topic_three_replicas_and_a_minimum_of_two() {
                 .contains(&format!("\"value\":\"{minimum}\""))
         });
     };
+    let slip = ask(&one, "config set broker all min.insync.replica=1");
+    crate::refused(&slip, 1, &["did you mean `min.insync.replicas`"]);
     has_minimum("topic t", "2");
     has_minimum("topic pair", "1");
     has_minimum("broker 1", "2");

@@ -8,6 +8,7 @@
 
 mod mover;
 pub(super) mod plan;
+pub(super) mod reports;
 mod stall;
 pub(super) mod throttle;
 

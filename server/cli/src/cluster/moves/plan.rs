@@ -379,8 +379,6 @@ pub(in crate::cluster) fn elections(survey: &Survey, goal: Goal<'_>, moves: &[Mo
 
 #[cfg(test)]
 mod tests {
-    use corelog_core::autopilot::report::{Disk, Figures};
-    use corelog_core::metadata::record::DirectoryId;
     use corelog_wire::messages::autopilot::AutopilotState;
 
     use super::*;
@@ -450,41 +448,12 @@ mod tests {
         assert_eq!((plan.moves.len(), plan.leaderless), (2, vec!["t-0".to_owned()]));
     }
 
-    /// Three brokers, with two partitions of one replica each. Those of broker 1 are hot.
-    fn with_loads(capacities: [u64; 3], hot: u64) -> Survey {
-        let mut survey = Survey::healthy();
-        survey.topics.clear();
-        survey.add_topic("u", &[&[1], &[1], &[2], &[2], &[3], &[3]]);
-        survey.topic_configs.clear();
-        for (id, capacity) in (1_u32..).zip(capacities) {
-            let mut disk = Disk {
-                id: DirectoryId([1; 16]),
-                file_system: id.into(),
-                capacity: capacity << 30,
-                free: (capacity - 2) << 30,
-                shards: 1,
-                replicas: 0,
-                total: Figures::default(),
-                listed: Vec::new(),
-            };
-            for index in [2 * id - 2, 2 * id - 1].map(PartitionIndex) {
-                let load = if id == 1 { hot } else { 0 };
-                let partition = TopicPartition { topic: TopicId([0; 16]), index };
-                disk.add(partition, Figures { bytes: 1 << 30, load, leader_load: load });
-            }
-            let report = Some(Report { disks: vec![disk], ..Report::default() }.encode());
-            let state = AutopilotState { report, ..AutopilotState::default() };
-            survey.report_mut(id.cast_signed()).disks.autopilot = Some(state);
-        }
-        survey
-    }
-
     #[test]
     fn a_balance_goes_by_the_reported_loads_and_disks() {
         let plan = |survey: &Survey| Plan::new(survey, Goal::Balance).expect("a plan");
-        assert_eq!(plan(&with_loads([100; 3], 0)).moves, []);
-        assert_eq!(plan(&with_loads([100, 100, 400], 0)).after[&3].replicas, 4);
-        let mut survey = with_loads([100; 3], 50_000_000);
+        assert_eq!(plan(&Survey::with_loads([100; 3], 0)).moves, []);
+        assert_eq!(plan(&Survey::with_loads([100, 100, 400], 0)).after[&3].replicas, 4);
+        let mut survey = Survey::with_loads([100; 3], 50_000_000);
         let loads = |shares: &BTreeMap<i32, Share>| shares.values().map(|it| it.load).max();
         let hot = plan(&survey);
         assert_eq!([loads(&hot.before), loads(&hot.after)], [Some(200_000_000), Some(100_000_000)]);

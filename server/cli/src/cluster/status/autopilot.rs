@@ -1,6 +1,7 @@
-//! The note about an autopilot that does not act, where it would help.
+//! The note about an autopilot that does not act. An upgraded cluster, in which nobody has
+//! chosen that, gets it only where the autopilot would help.
 
-use corelog_core::autopilot::settings::Mode;
+use corelog_core::autopilot::settings::{MODE, Mode};
 use corelog_core::finding::DISK_FULL;
 
 use super::Finding;
@@ -23,11 +24,13 @@ pub(super) fn finding(survey: &Survey, others: &[Finding]) -> Option<Finding> {
         Mode::Advise => "only advises",
         Mode::Off => "is off",
     };
-    others.iter().any(|one| CURABLE.contains(&one.kind.as_str())).then(|| {
+    let is_chosen = survey.defaults().any(|configs| configs.has(MODE));
+    (is_chosen || others.iter().any(|one| CURABLE.contains(&one.kind.as_str()))).then(|| {
         Finding::note(
             "autopilot_paused",
             format!("the autopilot {state}, so it rebuilds no replicas and evens out nothing"),
-            "run `corelog cluster autopilot resume`, or apply the other remedies yourself",
+            "run `corelog cluster autopilot resume`, unless you heal and balance the cluster \
+             yourself",
         )
     })
 }
@@ -39,16 +42,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pause_is_a_note_and_only_where_it_matters() {
-        // The mode, the brokers that tell it, whether one is fenced; whether there is a note.
-        for (mode, brokers, is_fenced, expected) in [
-            ("advise", 3, true, true),
-            ("off", 3, true, true),
-            ("on", 3, true, false),
-            ("advise", 3, false, false),
-            ("advise", 2, true, false),
+    fn a_pause_is_a_note_and_an_unset_mode_only_where_it_matters() {
+        // The mode, whether it is set, the brokers that tell it, whether one is fenced; whether
+        // there is a note.
+        for (mode, is_set, brokers, is_fenced, expected) in [
+            ("advise", false, 3, true, true),
+            ("advise", true, 3, false, true),
+            ("off", true, 3, false, true),
+            ("on", true, 3, true, false),
+            ("advise", false, 3, false, false),
+            ("advise", false, 2, true, false),
         ] {
             let mut survey = Survey::healthy();
+            survey.set_defaults(&[(MODE, mode)][..usize::from(is_set)]);
             for id in 1..=brokers {
                 let state = AutopilotState { mode: mode.into(), ..AutopilotState::default() };
                 survey.report_mut(id).disks.autopilot = Some(state);

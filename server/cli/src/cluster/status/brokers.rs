@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::{Finding, disks};
-use crate::cluster::ids;
+use super::{Finding, controllers, disks};
 use crate::cluster::survey::{Broker, Survey};
+use crate::cluster::{ids, some_partitions};
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let mut findings: Vec<_> =
@@ -21,7 +21,8 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let unregistered: BTreeSet<_> = placed.filter(|id| !survey.brokers.contains_key(id)).collect();
     findings.extend(unregistered.into_iter().map(|id| {
         let problem = format!("broker {id} has replicas, but is not registered");
-        Finding::fault("broker_unregistered", problem, start_or_decommission(*id)).about(*id)
+        Finding::fault("broker_unregistered", problem, start_or_decommission(survey, *id))
+            .about(*id)
     }));
     findings.extend(survey.drained().into_iter().map(|id| {
         let remedy = format!("after its maintenance, run `corelog cluster undrain {id}`");
@@ -53,7 +54,7 @@ fn of_broker(survey: &Survey, (id, broker): (&i32, &Broker)) -> Option<Finding> 
         (Err(why), true) => Finding::fault(
             "broker_fenced",
             format!("broker {id} is fenced ({why})"),
-            start_or_decommission(*id),
+            start_or_decommission(survey, *id),
         ),
         (Err(why), false) => Finding::fault(
             "broker_unreachable",
@@ -64,9 +65,18 @@ fn of_broker(survey: &Survey, (id, broker): (&i32, &Broker)) -> Option<Finding> 
     Some(finding.about(*id))
 }
 
-fn start_or_decommission(id: i32) -> String {
+/// The remedy for a broker that is down.
+pub(super) fn start_or_decommission(survey: &Survey, id: i32) -> String {
+    let sole = survey.partitions().filter(|(_, partition)| partition.replicas == [id]);
+    let sole = Vec::from_iter(sole.map(|(topic, one)| format!("{}-{}", topic.name, one.index)));
+    let first = controllers::replacement(survey, id);
+    let removal = format!("{first}run `corelog cluster decommission {id}`");
+    if sole.is_empty() {
+        return format!("start it, or an empty node with its id; to do without it, {removal}");
+    }
     format!(
-        "start it, or an empty node with its id; to do without it, run \
-         `corelog cluster decommission {id}`"
+        "start it with its data: it has the only replica of {}, whose records are lost without \
+         its disks; to do without it, delete those topics, and {removal}",
+        some_partitions(&sole)
     )
 }

@@ -46,7 +46,10 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
 fn replication(survey: &Survey) -> Vec<Finding> {
     let mut names: [Vec<String>; 3] = Default::default();
     let mut missing: [BTreeSet<i32>; 3] = Default::default();
+    // Whether a partition without a leader has a single replica, and whether one has several.
+    let mut offline = [false; 2];
     for (topic, partition) in survey.partitions() {
+        offline[usize::from(partition.replicas.len() > 1)] |= partition.leader.is_none();
         let open =
             survey.reassignments.as_ref().and_then(|all| all.get(&topic.name, partition.index));
         let factor = open.map_or(partition.replicas.len(), |one| one.from.len());
@@ -60,13 +63,15 @@ fn replication(survey: &Survey) -> Vec<Finding> {
         let is_missing = |id: &&i32| partition.leader.is_none() || !partition.in_sync.contains(id);
         missing[state].extend(partition.replicas.iter().filter(is_missing));
     }
+    let losses = [
+        "; a partition with one replica has its records nowhere else, and loses them with its disk",
+        "; if no replica is eligible, `corelog cluster elect --unclean` elects one that may lack \
+         records",
+    ];
+    let losses = losses.into_iter().zip(offline).filter(|(_, applies)| *applies);
+    let losses: String = losses.map(|(text, _)| text).collect();
     let states = [
-        (
-            "offline",
-            "without a leader",
-            "; if no replica is eligible, `corelog cluster elect --unclean` elects one that may \
-             lack records",
-        ),
+        ("offline", "without a leader", losses.as_str()),
         ("under_min_isr", "under min.insync.replicas, refusing acks=all", ""),
         ("under_replicated", "under-replicated", "; stop no other broker meanwhile"),
     ];

@@ -6,6 +6,7 @@ use corelog_core::finding::INTERNAL_TOPICS;
 use corelog_wire::messages::shared::NodeFinding;
 
 use super::Finding;
+use super::controllers::NOT_REPLACED;
 use crate::cluster::survey::Survey;
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
@@ -26,7 +27,8 @@ pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     };
     let mut all = Vec::new();
     if let Some(quorum) = &survey.control.quorum {
-        all.extend(quorum.findings.iter().map(|one| ("controller", quorum.leader, one)));
+        let others = quorum.findings.iter().filter(|one| one.kind != NOT_REPLACED);
+        all.extend(others.map(|one| ("controller", quorum.leader, one)));
     }
     for (id, _, report) in survey.reports() {
         all.extend(report.disks.findings.iter().map(|one| ("broker", id, one)));

@@ -111,6 +111,42 @@ fn only_a_silent_voter_whose_broker_is_down_is_to_be_decommissioned() {
     }
 }
 
+fn bury(survey: &mut Survey, id: i32) {
+    let broker = survey.broker_mut(id);
+    (broker.is_fenced, broker.report) = (true, Err("down".to_owned()));
+}
+
+#[test]
+fn a_dead_voter_has_one_problem_and_its_broker_the_same_remedy() {
+    for is_due in [false, true] {
+        let mut survey = Survey::healthy();
+        silence(&mut survey, Err(String::new()));
+        bury(&mut survey, 3);
+        let why = "voter 3 has been absent for 900 s, and no spare runs; no further voter may fail";
+        let (kind, problem) = ("voter_not_replaced".into(), why.into());
+        let reported = NodeFinding { kind, problem, is_fault: true, ..Default::default() };
+        survey.quorum_mut().findings.extend(is_due.then_some(reported));
+        let found = findings(&survey);
+        let [voter, broker] = &found[..] else { panic!("{found:?}") };
+        assert_eq!((&*voter.kind, &voter.remedy), ("voter_silent", &broker.remedy));
+        assert_eq!([voter.problem == why, voter.remedy.contains("add-voter")], [is_due; 2]);
+    }
+}
+
+#[test]
+fn the_remedies_for_a_sole_replica_warn_of_its_loss_and_advise_no_election() {
+    let mut survey = Survey::healthy();
+    survey.add_broker(4, "broker");
+    survey.add_topic("lone", &[&[4]]);
+    survey.partition_mut().leader = None;
+    bury(&mut survey, 4);
+    let found = findings(&survey);
+    let [broker, offline] = [0, 1].map(|at| found[at].remedy.as_str());
+    assert!(broker.contains("only replica of 1 partition (lone-0), whose records are lost"));
+    assert!(offline.contains("loses them") && !offline.contains("elect"), "{offline}");
+    assert!(!broker.contains("empty node"), "{broker}");
+}
+
 #[test]
 fn faults_of_brokers_and_partitions_have_remedies() {
     fn dead(survey: &mut Survey) {
