@@ -42,7 +42,8 @@ pub fn snapshot(partition: TopicPartition, image: &LogImage, producers: Bytes) -
     let committed = image.committed.up_to(image.end.offset);
     records.extend(committed.is_known().then_some(Record::Committed(partition, committed)));
     records.extend(purged(partition, image.purged));
-    records.extend(image.tiered_start.map(|start| Record::Tiered(partition, start)));
+    let tiered_start = image.tiered_start.filter(|_| log_start > Offset::ZERO);
+    records.extend(tiered_start.map(|start| Record::Tiered(partition, start)));
     records
 }
 

@@ -128,7 +128,7 @@ pub struct LogImage {
     /// The local start.
     pub log_start: Offset,
     /// The log start offset; `None` means the local start. A broker with a store records it for
-    /// every log, so that turning tiering on changes nothing on disk.
+    /// every log above 0, so that turning tiering on changes nothing on disk.
     pub tiered_start: Option<Offset>,
     /// Records before this offset have been cleaned.
     pub cleaned: Offset,

@@ -67,7 +67,7 @@ impl Replacement {
         if let Some(history) = self.history {
             log.raise_purged(history.purged.min(until));
             log.epochs = merge_epochs(&log.epochs, &history.epochs);
-            let epochs_from = log.epochs_from();
+            let epochs_from = log.log_start();
             log.epochs.trim_before(epochs_from);
             let mut aborted = Aborted::default();
             aborted.restore(history.aborted);

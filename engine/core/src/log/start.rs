@@ -65,7 +65,8 @@ impl Log {
         self.next_start.told_tiered =
             self.tiered_start.max(self.next_start.tiered.filter(|_| news));
         // The tiered start comes first: it keeps the epochs below the local start.
-        let tiered = self.next_start.told_tiered.filter(|_| news || is_whole);
+        let is_due = news || is_whole && self.local_start() > Offset::ZERO;
+        let tiered = self.next_start.told_tiered.filter(|_| is_due);
         let tiered = tiered.map(|start| Record::Tiered(partition, start));
         tiered.into_iter().chain(news.then_some(Record::LogStart { partition, offset }))
     }

@@ -145,7 +145,7 @@ fn a_log_that_is_dropped_for_its_leaders_start_records_that_start() {
         log.begin_anew(log.starting_at(start), None);
         log.drop_empty_epochs();
         record(&mut log, &mut records);
-        assert!(records.ends_with(&[Record::Tiered(PARTITION, start)]));
+        assert_eq!(records.ends_with(&[Record::Tiered(PARTITION, start)]), start > Offset::ZERO);
     }
 }
 
