@@ -22,6 +22,8 @@ pub enum Download {
     Index(ObjectRef),
     /// These intervals of an object.
     Batches(ObjectRef, Arc<Index>, Range<usize>),
+    /// All batches of an object, with the index that follows them.
+    Indexed(ObjectRef),
     /// A whole object, which is verified and dropped.
     Object(ObjectRef),
 }
@@ -37,6 +39,8 @@ pub enum Downloaded {
     Index(Arc<Index>),
     /// The intervals before the first damaged one, at least one, and the bytes of the request.
     Batches(Range<usize>, Bytes),
+    /// The same from the first interval on, with the index.
+    Indexed(Arc<Index>, Range<usize>, Bytes),
     /// The object is sound.
     Object,
 }
@@ -55,9 +59,10 @@ impl Download {
         match self {
             Download::Manifest => keys::manifest(partition),
             Download::Page(page) => keys::page(partition, page.name),
-            Download::Index(object) | Download::Batches(object, ..) | Download::Object(object) => {
-                keys::object(partition, object.name)
-            }
+            Download::Index(object)
+            | Download::Batches(object, ..)
+            | Download::Indexed(object)
+            | Download::Object(object) => keys::object(partition, object.name),
         }
     }
 
@@ -65,6 +70,7 @@ impl Download {
         let range = match self {
             Download::Index(object) => Some(object.index_range()),
             Download::Batches(_, index, span) => Some(index.range(span.clone())),
+            Download::Indexed(object) => Some(0..object.index_range().end),
             Download::Object(object) => {
                 return Operation::get_whole(self.key(partition), object.total_len());
             }
@@ -83,6 +89,7 @@ impl Download {
                 let range = index.range(span.clone());
                 range.end - range.start
             }
+            Download::Indexed(object) => object.index_range().end,
             Download::Object(object) => object.total_len(),
         }
     }
@@ -99,16 +106,28 @@ impl Download {
             Download::Page(page) => Downloaded::Page(page::decode(page, &bytes)?.into()),
             Download::Index(object) => Downloaded::Index(Index::decode(object, &bytes)?.into()),
             Download::Batches(_, index, span) => {
-                let base = index.range(span.clone()).start;
-                let is_sound = |at: &usize| {
-                    let Range { start, end } = index.range(*at..at + 1);
-                    let own = bytes.get((start - base) as usize..(end - base) as usize);
-                    own.is_some_and(|own| index.verify(*at..at + 1, own).is_ok())
-                };
-                let last = span.clone().take_while(is_sound).last().ok_or(Malformed::Checksum)?;
-                Downloaded::Batches(span.start..last + 1, bytes)
+                Downloaded::Batches(sound(index, span.clone(), &bytes)?, bytes)
+            }
+            Download::Indexed(object) => {
+                let parts = bytes.split_at_checked(object.bytes as usize);
+                let (batches, index) = parts.ok_or(Malformed::Invalid)?;
+                let index = Index::decode(object, index)?;
+                let span = sound(&index, 0..index.intervals().len(), batches)?;
+                Downloaded::Indexed(index.into(), span, bytes.slice_ref(batches))
             }
             Download::Object(whole) => object::verify(whole, &bytes).map(|_| Downloaded::Object)?,
         })
     }
+}
+
+/// The intervals before the first damaged one. `bytes` are those of `span`.
+fn sound(index: &Index, span: Range<usize>, bytes: &[u8]) -> Result<Range<usize>, Malformed> {
+    let base = index.range(span.clone()).start;
+    let is_sound = |at: &usize| {
+        let Range { start, end } = index.range(*at..at + 1);
+        let own = bytes.get((start - base) as usize..(end - base) as usize);
+        own.is_some_and(|own| index.verify(*at..at + 1, own).is_ok())
+    };
+    let last = span.clone().take_while(is_sound).last().ok_or(Malformed::Checksum)?;
+    Ok(span.start..last + 1)
 }

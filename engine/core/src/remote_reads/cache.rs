@@ -98,6 +98,7 @@ impl Item {
             Download::Page(page) => Item::Page(page.name),
             Download::Index(object) => Item::Index(object.name),
             Download::Batches(object, _, span) => Item::Batches(object.name, span.start),
+            Download::Indexed(object) => Item::Batches(object.name, 0),
             Download::Object(object) => Item::Object(object.name),
         }
     }
@@ -204,10 +205,23 @@ impl Cache {
         }
     }
 
+    pub(super) fn has(&self, key: Key) -> bool {
+        self.entries.contains_key(&key)
+    }
+
+    /// Whether a download of all batches of an object is about to bring its index.
+    pub(super) fn brings_index(&self, (partition, name): (TopicPartition, Name)) -> bool {
+        let entry = self.entries.get(&(partition, Item::Batches(name, 0)));
+        matches!(entry, Some(Entry { download: Download::Indexed(_), state: State::Running, .. }))
+    }
+
     /// The intervals of the download that has the first of `wanted`. Without one, the part of
     /// `wanted` before the next download.
     pub(super) fn span(&self, of: (TopicPartition, Name), wanted: Range<usize>) -> Range<usize> {
         let key = |at| (of.0, Item::Batches(of.1, at));
+        if self.brings_index(of) {
+            return 0..wanted.end;
+        }
         let mut spans = self.entries.range(key(0)..key(wanted.end));
         let first = spans.find_map(|(_, entry)| match &entry.download {
             Download::Batches(.., span) if span.end > wanted.start => Some(span.clone()),
@@ -383,8 +397,19 @@ impl Cache {
         key.0
     }
 
-    fn end(&mut self, key: Key, ended: Ended, now: Instant) {
+    fn end(&mut self, key: Key, mut ended: Ended, now: Instant) {
         let Entry { mut download, charge, .. } = self.remove(key);
+        if let Download::Indexed(object) = download
+            && let Ok(Downloaded::Indexed(index, span, bytes)) = ended.clone()
+        {
+            let (own, of_index) = ((key.0, Item::Index(object.name)), Download::Index(object));
+            if !self.has(own) && self.admit(own, of_index.bytes(), now).is_ok() {
+                let (charge, value) = (self::charge(&of_index), Downloaded::Index(index.clone()));
+                self.insert(own, (of_index, charge), Ok(value), now);
+            }
+            download = Download::Batches(object, index, span.clone());
+            ended = Ok(Downloaded::Batches(span, bytes));
+        }
         if let Download::Batches(.., span) = &mut download {
             // Damage costs only its own interval.
             span.end = match &ended {
@@ -392,6 +417,16 @@ impl Cache {
                 _ => span.start + 1,
             };
         }
+        self.insert(key, (download, charge), ended, now);
+    }
+
+    fn insert(
+        &mut self,
+        key: Key,
+        (download, charge): (Download, u64),
+        ended: Ended,
+        now: Instant,
+    ) {
         let (state, time, charge) = match ended {
             Ok(value @ (Downloaded::Page(_) | Downloaded::Index(_) | Downloaded::Batches(..))) => {
                 let until = now.plus_ms(RESERVED_MS);

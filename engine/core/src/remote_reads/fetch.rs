@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use crate::id::Offset;
+use crate::io::download::Download;
 use crate::io::notice::remote::Stall;
 use crate::log::{Found, Isolation, Oversize, Piece, Want};
 use crate::remote::keys;
@@ -12,6 +13,9 @@ use crate::remote_reads::objects::{ANY_TIME, Chunk, Miss, Objects};
 
 /// Objects that one response, or its read-ahead, reaches into.
 const OBJECTS: usize = 32;
+
+/// An object is read ahead with one request if the window has room for so many like it.
+const WHOLE_OBJECTS: u64 = 4;
 
 /// A read below the local start.
 #[derive(Clone, Copy, Debug)]
@@ -116,20 +120,34 @@ impl Reading {
         Some(start..end)
     }
 
-    /// Requests and reserves the next `window` bytes, and the indexes of twice as many.
+    /// Requests and reserves the next `window` bytes, and the indexes of twice as many. An object
+    /// that is read whole needs no request for its index.
     pub(super) fn read_ahead(&self, window: u64, log: &RemoteLog, from: &mut Objects<'_, '_>) {
         from.ticket = None;
         let (mut offset, until, mut ahead) = (self.next, self.wanted.local_start, 0);
         for _ in 0..OBJECTS {
             let Ok(Some(object)) = from.locate(log, ANY_TIME, offset..until) else { return };
             let mut rest = u64::from(object.bytes);
-            if let Ok(index) = from.index(object)
+            let is_whole = offset <= object.name.base
+                && rest <= (window / WHOLE_OBJECTS).min(from.cache.rate.burst());
+            let request_bytes = if is_whole { rest } else { self.request_bytes };
+            if is_whole && !from.cache.has((from.partition, Item::Index(object.name))) {
+                let offsets = object.name.base..object.end;
+                if ahead + rest > window
+                    || matches!(
+                        from.poll(Download::Indexed(object), offsets),
+                        Err(Miss::Failed(..))
+                    )
+                {
+                    return;
+                }
+            } else if let Ok(index) = from.index(object)
                 && let Some(mut at) = index.locate(offset)
             {
                 let base = u64::from(index.intervals()[at].position);
                 rest -= base;
                 while index.intervals().get(at).is_some_and(|one| one.offset < until) {
-                    let span = from.span((object, &index), at, self.request_bytes);
+                    let span = from.span((object, &index), at, request_bytes);
                     let bytes = index.range(span.clone());
                     if ahead + bytes.end - base > window && ahead + bytes.start > base {
                         break;

@@ -132,7 +132,10 @@ impl<'a> Objects<'a, '_> {
     }
 
     pub(super) fn index(&mut self, object: ObjectRef) -> Result<Arc<Index>, Miss> {
-        match self.poll(Download::Index(object), object.name.base..object.end)? {
+        let is_coming = self.cache.brings_index((self.partition, object.name))
+            && !self.cache.has((self.partition, Item::Index(object.name)));
+        let download = if is_coming { Download::Indexed(object) } else { Download::Index(object) };
+        match self.poll(download, object.name.base..object.end)? {
             Downloaded::Index(index) => Ok(index),
             other => unreachable!("an index is {other:?}"),
         }

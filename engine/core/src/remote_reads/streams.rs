@@ -19,7 +19,7 @@ const ABSENT: usize = 256;
 const STREAMS: usize = 16_384;
 
 /// The read-ahead, as a multiple of the bytes that a reader has passed.
-const GROWTH: u64 = 4;
+const GROWTH: u64 = 8;
 
 /// The place at which an absent reader waits, and the bytes of its request.
 pub(super) type Absent = ((TopicPartition, Offset), u64);
@@ -78,7 +78,10 @@ impl Streams {
 
     /// For a stream that is taken out: the bytes of a request, and those to read ahead.
     pub(super) fn sizes(&self, stream: &Stream, max_bytes: u32, budget: u64) -> (u64, u64) {
-        let share = budget * 2 / 3 / (self.sequential + 1);
+        let share = match self.sequential {
+            0 => budget / 6 * 5,
+            others => budget * 2 / 3 / (others + 1),
+        };
         let window = stream.passed_bytes.saturating_mul(GROWTH).min(share);
         let fair = if window > 0 { share } else { budget / (self.all.len() as u64 + 1) };
         (u64::from(max_bytes).min(fair / 2).max(window / 12), window)

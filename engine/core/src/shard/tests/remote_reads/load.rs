@@ -58,6 +58,25 @@ fn readers_share_downloads_and_memory_without_thrashing_or_starving() {
 }
 
 #[test]
+fn a_sequential_reader_needs_about_one_request_for_each_object() {
+    let (batches, mut tiered) = (4_096, Tiered::new(1, 4_096));
+    let objects = tiered.store.objects.len();
+    consume(&mut tiered, &[(0, 0)], batches);
+    assert!(tiered.requests <= objects + 8, "{} requests for {objects}", tiered.requests);
+}
+
+#[test]
+fn damage_in_an_object_that_is_read_ahead_whole_costs_one_interval() {
+    for damaged in [0, 9] {
+        let (mut tiered, first) = (Tiered::new(1, 1_024), 6 * OBJECT);
+        tiered.flip(&keys::object(partition(0), name(6)), damaged * BATCH + 100);
+        consume(&mut tiered, &[(0, 0)], first - 16);
+        let mut is_read = |offset| tiered.read(first + offset, 1).is_ok();
+        assert_eq!([0, 9, OBJECT - 1].map(&mut is_read), [damaged != 0, damaged != 9, true]);
+    }
+}
+
+#[test]
 fn indexes_in_flight_are_limited_by_their_memory() {
     let starts = Vec::from_iter((0..20).map(|index| (index, 0)));
     for (read_bytes, requests) in [(READ_BYTES, 20), (16, 4)] {
