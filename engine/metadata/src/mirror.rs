@@ -1,12 +1,13 @@
 //! The topic configs that make a topic a copy of another cluster's.
 
 use crate::metadata::image::Topic;
+use crate::metadata::image::tiered::restores::WRITER;
 
 /// The mirror that writes the topic. While this config is set, nothing else does.
-pub const NAME: &str = "mirror.name";
+pub const NAME: &str = WRITER.0;
 
 /// The value of [`NAME`] while a restore loads the topic. No mirror's name has a dot.
-pub const RESTORE: &str = "corelog.restore";
+pub const RESTORE: &str = WRITER.1;
 
 /// `CLUSTER_ID/TOPIC_ID` at the source. The topic id is empty if the source has none.
 pub const SOURCE: &str = "mirror.source";

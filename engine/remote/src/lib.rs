@@ -4,6 +4,7 @@ pub mod catalog;
 pub mod cluster;
 mod frame;
 pub mod keys;
+pub mod load;
 pub mod manifest;
 pub mod memory;
 pub mod object;

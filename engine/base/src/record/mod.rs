@@ -12,10 +12,12 @@
 //! - [`records`]: reading and searching what was appended
 //! - [`retain`](mod@retain): batches that lose some of their records
 //! - [`marker`](mod@marker): how a transaction has ended
+//! - [`copied`]: the batches of a log that copies another
 
 pub mod batch;
 pub mod builder;
 pub mod compress;
+pub mod copied;
 pub mod marker;
 mod parse;
 mod recompress;

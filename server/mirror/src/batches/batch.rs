@@ -1,10 +1,10 @@
 //! One magic-2 batch, and the encoding of new ones.
 
 use bytes::Bytes;
-use corelog_base::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
+use corelog_base::id::{Offset, Timestamp};
 use corelog_base::record::batch::{ATTRIBUTES_AT, Attributes, HEADER_LEN};
 use corelog_base::record::retain::put_empty;
-use corelog_base::record::{BatchHeader, Codec, Sequence, recompress};
+use corelog_base::record::{BatchHeader, Codec, recompress};
 
 use super::expansion::{Expanded, Turn, expand};
 use super::limits::CONVERTED_MAX;
@@ -14,7 +14,7 @@ use super::malformed::Malformed;
 pub(super) const CODEC_BITS: u8 = 0x07;
 pub(super) const LOG_APPEND_BIT: u8 = 0x08;
 
-pub(super) const CRC_AT: usize = ATTRIBUTES_AT - size_of::<u32>();
+const CRC_AT: usize = ATTRIBUTES_AT - size_of::<u32>();
 
 /// A whole batch with a valid header and CRC.
 #[derive(Clone)]
@@ -95,24 +95,6 @@ impl Batch {
         }
         drop(records);
         Ok((encoder.header.count() > 0).then(|| encoder.finish()))
-    }
-}
-
-/// The header of an uncompressed batch of one offset, without a producer.
-pub(super) fn plain_header(offset: i64, timestamp: Timestamp) -> BatchHeader {
-    BatchHeader {
-        base_offset: Offset(offset),
-        batch_length: 0,
-        leader_epoch: LeaderEpoch(-1),
-        crc: 0,
-        attributes: Attributes::default(),
-        last_offset_delta: 0,
-        base_timestamp: timestamp,
-        max_timestamp: timestamp,
-        producer_id: ProducerId(-1),
-        producer_epoch: ProducerEpoch(-1),
-        base_sequence: Sequence::NONE,
-        record_count: 0,
     }
 }
 

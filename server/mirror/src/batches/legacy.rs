@@ -12,10 +12,11 @@ use std::borrow::Cow;
 
 use corelog_base::id::Timestamp;
 use corelog_base::record::batch::Attributes;
+use corelog_base::record::copied::plain_header;
 use corelog_base::record::{BatchHeader, Codec};
 use twox_hash::XxHash32;
 
-use super::batch::{Batch, CODEC_BITS, Encoder, LOG_APPEND_BIT, plain_header};
+use super::batch::{Batch, CODEC_BITS, Encoder, LOG_APPEND_BIT};
 use super::expansion::{Turn, inflate};
 use super::limits::CONVERTED_MAX;
 use super::malformed::Malformed;

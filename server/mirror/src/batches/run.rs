@@ -3,11 +3,10 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use corelog_base::id::{ProducerId, Timestamp};
-use corelog_base::record::BatchHeader;
-use crc32c::{crc32c, crc32c_combine};
+use corelog_base::id::{Offset, Timestamp};
+use corelog_base::record::copied::{filler_header, set_producer_bit};
 
-use super::batch::{Batch, CRC_AT, plain_header};
+use super::batch::Batch;
 use super::legacy::starts_below;
 use super::malformed::Malformed;
 use super::reader::{Reader, is_foreign_control};
@@ -17,8 +16,6 @@ pub(super) const GAP_MAX: i64 = 1 << 42;
 
 /// A run ends once it has converted or filled so many bytes.
 pub(super) const WORK_BYTES: usize = 8 << 20;
-
-const PRODUCER_ID_AT: usize = 43;
 
 /// Batches that continue a log without a gap.
 #[derive(Clone, Debug, Default)]
@@ -114,12 +111,9 @@ impl Parts {
     }
 
     fn fill(&mut self, until: i64, timestamp: Timestamp) {
-        // Without a timestamp, a filler would be the placeholder for lost records.
-        let timestamp = timestamp.max(Timestamp(0));
         while self.run.end < until {
-            let offsets = i32::try_from(until - self.run.end).unwrap_or(i32::MAX);
-            let header = plain_header(self.run.end, timestamp);
-            self.push(Batch::empty(&BatchHeader { last_offset_delta: offsets - 1, ..header }));
+            let gap = Offset(self.run.end)..Offset(until);
+            self.push(Batch::empty(&filler_header(gap, timestamp)));
         }
     }
 
@@ -149,15 +143,5 @@ impl Parts {
 
     fn into_run(self, batches: Bytes) -> Run {
         Run { last_data: self.last_data.map(|range| batches.slice(range)), batches, ..self.run }
-    }
-}
-
-/// A CRC is linear, so the new one follows from the bit's distance to the end, without a pass.
-fn set_producer_bit(batch: &mut [u8]) {
-    let bit = ProducerId(0).mirrored().0.to_be_bytes()[0];
-    batch[PRODUCER_ID_AT] ^= bit;
-    let change = crc32c_combine(crc32c(&[bit]) ^ crc32c(&[0]), 0, batch.len() - PRODUCER_ID_AT - 1);
-    for (byte, change) in batch[CRC_AT..].iter_mut().zip(change.to_be_bytes()) {
-        *byte ^= change;
     }
 }

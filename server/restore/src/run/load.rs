@@ -1,13 +1,19 @@
-//! Copies backups into their logs. A log's end is the position, so nothing is appended twice.
+//! Copies saved logs into this cluster's. A [`Loader`] decides, and this performs its steps.
+
+use std::ops::Range;
+use std::pin::Pin;
 
 use bytes::Bytes;
 use corelog_base::id::Offset;
 use corelog_client::failure::refusal;
+use corelog_client::fetch::EARLIEST_LOCAL;
 use corelog_client::nonblocking::{LATEST, Target};
 use corelog_metadata::metadata::record::BrokerId;
 use corelog_metadata::mirror::{NAME, RESTORE, mirror_of};
-use corelog_mirror::batches::{Run, fill};
-use corelog_remote::object::Outcome;
+use corelog_remote::keys;
+use corelog_remote::load::{Damage, Loader, LogState, Plan, Settings, Step};
+use corelog_remote::manifest::{Name, ObjectRef};
+use corelog_remote::store::Operation;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_records::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
@@ -15,177 +21,289 @@ use corelog_wire::messages::delete_records::{
 use corelog_wire::messages::elect_leaders::{ElectLeadersRequest, TopicPartitions};
 use corelog_wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use corelog_wire::uuid::Uuid;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use tokio::sync::SemaphorePermit;
 
+use super::bucket::{Bucket, Contents};
 use super::context::{Context, TIMEOUT_MS, all};
-use super::journal;
-use super::objects::{Object, Source};
+use super::objects::Source;
+use super::{journal, origin};
 use crate::error::{Error, Result, check};
-use crate::plan::batches::{markers, next_run};
+use crate::order::Task;
 use crate::plan::topics::Planned;
 
 /// An election type of ElectLeaders.
 const UNCLEAN: i8 = 1;
+/// The size of an append: a whole object, so that few syncs are waited for.
+const APPEND_BYTES: u32 = 8 << 20;
 
-/// Loads the untiered topics, and waits for the leaders of the tiered ones.
+/// The load of one partition.
+#[derive(Clone, Copy)]
+pub(super) struct Load<'a> {
+    pub(super) source: Source<'a>,
+    /// The topic of this cluster that gets the records.
+    pub(super) topic: &'a Planned,
+    /// See [`Plan::undecided`].
+    pub(super) undecided: Offset,
+    /// See [`Settings::local_bytes`].
+    pub(super) local_bytes: Option<u64>,
+}
+
+/// The end of something that a load has waited for.
+enum Event<'a> {
+    Admitted(ObjectRef, SemaphorePermit<'a>),
+    Downloaded(ObjectRef, SemaphorePermit<'a>, Option<Contents>),
+    Performed(LogState),
+}
+
+type Pending<'a> = Pin<Box<dyn Future<Output = Result<Event<'a>>> + 'a>>;
+
+/// Loads the untiered topics of a cluster, and waits for the leaders of the tiered ones.
 pub(super) async fn records(cx: &Context, topics: &[Planned]) -> Result<()> {
     let image = cx.image().await?;
     let is_due = |topic: &&Planned| {
         image.topic_by_id(topic.id).is_some_and(|own| mirror_of(own) == Some(RESTORE))
     };
-    let due = || topics.iter().filter(is_due).flat_map(|topic| Source::all(cx, topic));
-    cx.step("loading the records", due().map(|source| source.log.bytes).sum());
-    all(due().filter(|source| source.log.end > Offset::ZERO).map(load)).await?;
-    let tiered = || topics.iter().filter(|one| one.is_tiered).flat_map(|one| Source::all(cx, one));
+    let due = || topics.iter().filter(is_due).flat_map(|topic| Load::all(cx, topic));
+    cx.step("loading the records", due().map(|one| one.source.log.bytes).sum());
+    all(due().map(Load::run)).await?;
+    let tiered = || topics.iter().filter(|one| one.is_tiered).flat_map(|one| Load::all(cx, one));
     cx.step("starting the tiered partitions", tiered().count() as u64);
-    all(tiered().map(await_leader)).await.map(drop)
+    all(tiered().map(Load::await_leader)).await.map(drop)
 }
 
-async fn await_leader(source: Source<'_>) -> Result<()> {
-    let attempt = async || {
-        elect(source).await?;
-        match log_end(source).await? {
-            end if end >= source.log.end => Ok(()),
-            end => Err(Error::Transient(format!("{} still ends at offset {end}", source.name()))),
-        }
-    };
-    source.cx.retry(attempt).await.inspect(|()| source.cx.advance(1))
-}
-
-/// A held leader is alone in its ISR. If it dies, any replica may lead: the store has all records.
-async fn elect(Source { cx, topic, partition, .. }: Source<'_>) -> Result<()> {
-    if cx.image().await?.partition(partition).is_some_and(|state| state.leader == BrokerId::NONE) {
-        let partitions = vec![partition.index.0.cast_signed()];
-        let topic_partitions =
-            Some(vec![TopicPartitions { topic: topic.name().into(), partitions }]);
-        let request = ElectLeadersRequest {
-            election_type: UNCLEAN,
-            topic_partitions,
-            timeout_ms: TIMEOUT_MS,
+impl<'a> Load<'a> {
+    fn all(cx: &'a Context, topic: &'a Planned) -> impl Iterator<Item = Load<'a>> {
+        let load = move |source: Source<'a>| Load {
+            source,
+            topic,
+            undecided: source.log.end,
+            local_bytes: None,
         };
-        cx.client.call(Target::Controller, &request).await?;
-    }
-    Ok(())
-}
-
-async fn log_end(source: Source<'_>) -> Result<Offset> {
-    let partition = [(source.topic.name(), source.partition.index.0.cast_signed())];
-    let end = source.cx.client.list_offsets(&partition, LATEST).await?.remove(0);
-    end.map(Offset).map_err(|why| Error::Transient(format!("{}: {why}", source.name())))
-}
-
-async fn load(source: Source<'_>) -> Result<()> {
-    let Source { cx, topic, log, .. } = source;
-    let (objects, end) = (source.objects().await?, cx.retry(async || log_end(source).await).await?);
-    // The last loaded object is read again, for the outcomes of its open transactions.
-    let first = objects.partition_point(|one| one.end <= end).saturating_sub(1);
-    cx.advance(objects[..first].iter().map(|one| u64::from(one.bytes)).sum());
-    let read = objects.get(first).map_or(log.end, |one| one.name.base);
-    let mut writer = Writer { source, end: Some(end), read, open: Vec::new() };
-    writer.fill(read).await?;
-    source.download(&objects[first..], async |object| writer.take(object).await).await?;
-    writer.skip_to(log.end).await?;
-    // A mirror copies the rest of each transaction from its source.
-    if !topic.configs.contains_key(NAME) {
-        writer.append(markers(&writer.open, log.end..Offset(i64::MAX), log.saved)).await?;
-    }
-    if log.start > Offset::ZERO { cx.retry(async || trim(source).await).await } else { Ok(()) }
-}
-
-struct Writer<'a> {
-    source: Source<'a>,
-    /// The log's end; unknown after a failure.
-    end: Option<Offset>,
-    /// The end of the last object, and its open transactions.
-    read: Offset,
-    open: Vec<Outcome>,
-}
-
-impl Writer<'_> {
-    async fn take(&mut self, object: Object) -> Result<()> {
-        self.skip_to(object.offsets.start).await?;
-        (self.read, self.open) = (object.offsets.end, object.open);
-        self.append(object.batches).await
+        Source::all(cx, topic).map(load)
     }
 
-    /// Passes over skipped objects. Those may have had markers, without which a producer's next
-    /// marker would decide two transactions.
-    async fn skip_to(&mut self, offset: Offset) -> Result<()> {
-        if self.read < offset {
-            journal::write(self.source.cx).await?;
-            let open = std::mem::take(&mut self.open);
-            self.append(markers(&open, self.read..offset, self.source.log.saved)).await?;
+    fn index(self) -> i32 {
+        self.source.partition.index.0.cast_signed()
+    }
+
+    fn name(self) -> String {
+        format!("{}-{}", self.topic.name(), self.index())
+    }
+
+    /// Downloads run ahead of the appends, as far as the memory of all restores allows.
+    pub(super) async fn run(self) -> Result<()> {
+        if self.source.log.end == Offset::ZERO {
+            return Ok(());
         }
-        self.fill(offset).await
-    }
-
-    async fn fill(&mut self, until: Offset) -> Result<()> {
-        let log = self.source.log;
-        // No newer than the records, so that fillers do not delay retention.
-        let times = log.pages.iter().map(|page| page.max_timestamp);
-        let mut times = times.chain(log.objects.iter().map(|object| object.max_timestamp));
-        let time = times.next().unwrap_or(log.saved);
-        self.write(|end| Ok((end < until).then(|| fill(end.0, until.0, time)))).await
-    }
-
-    async fn append(&mut self, mut batches: Bytes) -> Result<()> {
-        let time = self.source.log.saved;
-        self.write(|end| next_run(&mut batches, end, time)).await
-    }
-
-    /// Appends what `next` returns for the log's end, until that is nothing.
-    async fn write(
-        &mut self,
-        mut next: impl FnMut(Offset) -> Result<Option<Run>, String>,
-    ) -> Result<()> {
-        let (source, mut reached) = (self.source, self.end.unwrap_or_default());
-        let mut attempt = async || {
-            let end = match self.end.take() {
-                Some(end) => end,
-                None => log_end(source).await?,
-            };
-            if end < reached {
-                let why = format!("{} has fallen back to offset {end}", source.name());
-                return Err(Error::Transient(why));
+        let (mut loader, mut log) = self.begin().await?;
+        let mut pending = FuturesUnordered::<Pending<'a>>::new();
+        let mut held = Vec::<(Name, SemaphorePermit<'a>)>::new();
+        let (mut is_busy, mut is_admitting, mut counted) = (false, false, 0);
+        loop {
+            match if is_busy { Step::Wait } else { loader.step(log) } {
+                Step::Wait => {}
+                Step::Done => break,
+                step => {
+                    is_busy = true;
+                    pending.push(Box::pin(self.perform(step, log)));
+                }
             }
-            reached = end;
-            let run = next(end).map_err(|why| Error::Final(format!("{}: {why}", source.name())))?;
-            if let Some(run) = &run {
-                produce(source, run.batches.clone()).await?;
-                reached = Offset(run.end);
+            held.retain(|(name, _)| loader.holds(*name));
+            self.count(&loader, &mut counted);
+            if !is_admitting && let Some(object) = loader.next_download() {
+                is_admitting = true;
+                pending.push(Box::pin(self.admit(object)));
             }
-            self.end = Some(reached);
-            Ok(run.is_some())
-        };
-        while source.cx.retry(&mut attempt).await? {}
+            match pending.next().await.expect("a loader waits only for downloads")? {
+                Event::Admitted(object, memory) => {
+                    is_admitting = false;
+                    pending.push(Box::pin(self.download(object, memory)));
+                }
+                Event::Downloaded(object, memory, found) => {
+                    if loader.on_download(object.name, found) {
+                        pending.push(Box::pin(self.download(object, memory)));
+                    } else {
+                        held.push((object.name, memory));
+                    }
+                }
+                Event::Performed(now) => (log, is_busy) = (now, false),
+            }
+        }
+        self.count(&loader, &mut counted);
         Ok(())
     }
-}
 
-async fn produce(source: Source<'_>, batches: Bytes) -> Result<()> {
-    let (name, index) = (source.topic.name(), source.partition.index.0.cast_signed());
-    let partition_data = vec![PartitionProduceData { index, records: Some(batches) }];
-    let topic_id = Uuid(source.topic.id.0);
-    let topic_data = vec![TopicProduceData { name: name.into(), topic_id, partition_data }];
-    let request =
-        ProduceRequest { transactional_id: None, acks: -1, timeout_ms: TIMEOUT_MS, topic_data };
-    let response = source.cx.client.call(Target::Leader(name, index), &request).await?;
-    let result = response.responses.first().and_then(|topic| topic.partition_responses.first());
-    let code = result.map_or(ErrorCode::UnknownServerError, |one| one.error_code);
-    let message = result.and_then(|one| one.error_message.as_ref());
-    if matches!(code, ErrorCode::None | ErrorCode::MessageTooLarge) {
-        return check(code, message, source.name());
+    async fn begin(self) -> Result<(Loader, LogState)> {
+        let Source { cx, log, .. } = self.source;
+        let losses = || cx.report.borrow().lost.len();
+        let (before, objects) = (losses(), self.source.objects().await?);
+        if losses() > before {
+            self.save_losses().await?;
+        }
+        let settings = Settings {
+            skips_damage: cx.order.skip_damaged,
+            // A mirror copies the rest of each transaction from its source.
+            ends_transactions: !self.topic.configs.contains_key(NAME),
+            append_bytes: APPEND_BYTES.min(cx.node.request_bytes / 4) as usize,
+            local_bytes: self.local_bytes,
+        };
+        let plan = Plan { undecided: self.undecided, ..Plan::of(log, objects) };
+        let end = self.retry(async || self.offset(LATEST).await).await?;
+        Ok((Loader::new(plan, settings, end), LogState { end, ..LogState::default() }))
     }
-    // An append whose response was lost makes the next one conflict.
-    source.cx.client.forget(name);
-    Err(Error::Transient(format!("{}: {}", source.name(), refusal(code, message))))
-}
 
-async fn trim(source: Source<'_>) -> Result<()> {
-    let (name, partition_index) = (source.topic.name(), source.partition.index.0.cast_signed());
-    let partitions = vec![DeleteRecordsPartition { partition_index, offset: source.log.start.0 }];
-    let topics = vec![DeleteRecordsTopic { name: name.into(), partitions }];
-    let request = DeleteRecordsRequest { topics, timeout_ms: TIMEOUT_MS };
-    let response = source.cx.client.call(Target::Leader(name, partition_index), &request).await?;
-    let mut results = response.topics.iter().flat_map(|topic| &topic.partitions);
-    results.try_for_each(|one| check(one.error_code, None, source.name()))
+    fn count(self, loader: &Loader, counted: &mut usize) {
+        let passed = loader.plan().objects.get(*counted..loader.passed()).unwrap_or_default();
+        *counted += passed.len();
+        self.source.cx.advance(passed.iter().map(|one| u64::from(one.bytes)).sum());
+    }
+
+    async fn admit(self, object: ObjectRef) -> Result<Event<'a>> {
+        Ok(Event::Admitted(object, self.source.cx.reserve(object.total_len()).await))
+    }
+
+    async fn download(self, object: ObjectRef, memory: SemaphorePermit<'a>) -> Result<Event<'a>> {
+        let Source { cx, partition, .. } = self.source;
+        let (key, length) = (keys::object(partition, object.name), object.total_len());
+        // A range does not queue with manifests. But it would pass over appended bytes, for which
+        // the report may have given the object up.
+        let get = match cx.order.skip_damaged {
+            true => Operation::get_whole(key, length),
+            false => Operation::get(key, Some(0..length)),
+        };
+        let found = Bucket(cx).download(get).await?;
+        Ok(Event::Downloaded(object, memory, found.map(|(contents, _)| contents)))
+    }
+
+    async fn perform(self, step: Step, log: LogState) -> Result<Event<'a>> {
+        Ok(Event::Performed(match step {
+            Step::Append(batches, offsets) => match self.append(batches, offsets).await? {
+                end if end < log.end => LogState { end, ..LogState::default() },
+                end => LogState { end, ..log },
+            },
+            Step::Trim(start) => {
+                self.retry(async || self.trim(start).await).await?;
+                LogState { start, ..log }
+            }
+            Step::Offload(due) => LogState { local_start: self.offload(due).await?, ..log },
+            Step::Skip(Damage { object, offsets, fault })
+            | Step::Refuse(Damage { object, offsets, fault }) => {
+                let key = keys::object(self.source.partition, object);
+                let loss = self.source.loss(offsets.start, offsets.end);
+                Bucket(self.source.cx).damaged(&key, fault, &loss)?;
+                self.save_losses().await?;
+                log
+            }
+            Step::Wait | Step::Done => log,
+        }))
+    }
+
+    async fn save_losses(self) -> Result<()> {
+        match self.source.cx.order.task {
+            Task::Cluster => journal::write(self.source.cx).await,
+            _ => origin::write(self.source.cx, self.topic.id).await,
+        }
+    }
+
+    /// Gives up at once if the topic is gone: another may have its name.
+    async fn retry<T>(self, mut attempt: impl AsyncFnMut() -> Result<T>) -> Result<T> {
+        let (cx, mut has_failed) = (self.source.cx, false);
+        let guarded = async || {
+            let is_repeated = std::mem::replace(&mut has_failed, true);
+            if is_repeated && cx.image().await?.topic_by_id(self.topic.id).is_none() {
+                let why = format!("the topic {} was deleted during its restore", self.topic.name());
+                return Err(Error::Final(why));
+            }
+            attempt().await
+        };
+        cx.retry(guarded).await
+    }
+
+    async fn offset(self, which: i64) -> Result<Offset> {
+        let partition = [(self.topic.name(), self.index())];
+        let found = self.source.cx.client.list_offsets(&partition, which).await?.remove(0);
+        found.map(Offset).map_err(|why| Error::Transient(format!("{}: {why}", self.name())))
+    }
+
+    /// Returns the log's end. After a failure the log may have any part of the batches.
+    async fn append(self, batches: Bytes, offsets: Range<Offset>) -> Result<Offset> {
+        let mut has_failed = false;
+        let attempt = async || {
+            if std::mem::replace(&mut has_failed, true) {
+                let end = self.offset(LATEST).await?;
+                if end != offsets.start {
+                    return Ok(end);
+                }
+            }
+            self.produce(batches.clone()).await.map(|()| offsets.end)
+        };
+        self.retry(attempt).await
+    }
+
+    async fn produce(self, batches: Bytes) -> Result<()> {
+        let (client, name, index) = (&self.source.cx.client, self.topic.name(), self.index());
+        let partition_data = vec![PartitionProduceData { index, records: Some(batches) }];
+        let topic_id = Uuid(self.topic.id.0);
+        let topic_data = vec![TopicProduceData { name: name.into(), topic_id, partition_data }];
+        let request =
+            ProduceRequest { transactional_id: None, acks: -1, timeout_ms: TIMEOUT_MS, topic_data };
+        let response = client.call(Target::Leader(name, index), &request).await?;
+        let result = response.responses.first().and_then(|topic| topic.partition_responses.first());
+        let code = result.map_or(ErrorCode::UnknownServerError, |one| one.error_code);
+        let message = result.and_then(|one| one.error_message.as_ref());
+        if matches!(code, ErrorCode::None | ErrorCode::MessageTooLarge) {
+            return check(code, message, self.name());
+        }
+        // An append whose response was lost makes the next one conflict.
+        client.forget(name);
+        Err(Error::Transient(format!("{}: {}", self.name(), refusal(code, message))))
+    }
+
+    async fn trim(self, start: Offset) -> Result<()> {
+        let (client, name, index) = (&self.source.cx.client, self.topic.name(), self.index());
+        let partitions = vec![DeleteRecordsPartition { partition_index: index, offset: start.0 }];
+        let topics = vec![DeleteRecordsTopic { name: name.into(), partitions }];
+        let request = DeleteRecordsRequest { topics, timeout_ms: TIMEOUT_MS };
+        let response = client.call(Target::Leader(name, index), &request).await?;
+        let mut results = response.topics.iter().flat_map(|topic| &topic.partitions);
+        let trimmed = results.try_for_each(|one| check(one.error_code, None, self.name()));
+        trimmed.inspect_err(|_| client.forget(name))
+    }
+
+    async fn offload(self, due: Offset) -> Result<Offset> {
+        let attempt = async || match self.offset(EARLIEST_LOCAL).await? {
+            start if start >= due => Ok(start),
+            _ => Err(Error::Transient(format!("{} waits for its uploads", self.name()))),
+        };
+        self.retry(attempt).await
+    }
+
+    async fn await_leader(self) -> Result<()> {
+        let attempt = async || {
+            self.elect().await?;
+            match self.offset(LATEST).await? {
+                end if end >= self.source.log.end => Ok(()),
+                end => Err(Error::Transient(format!("{} still ends at offset {end}", self.name()))),
+            }
+        };
+        self.source.cx.retry(attempt).await.inspect(|()| self.source.cx.advance(1))
+    }
+
+    /// A held leader is alone in its ISR. If it dies, any replica may lead: the store has all.
+    async fn elect(self) -> Result<()> {
+        let Source { cx, partition, .. } = self.source;
+        let image = cx.image().await?;
+        if image.partition(partition).is_some_and(|state| state.leader == BrokerId::NONE) {
+            let (topic, partitions) = (self.topic.name().into(), vec![self.index()]);
+            let request = ElectLeadersRequest {
+                election_type: UNCLEAN,
+                topic_partitions: Some(vec![TopicPartitions { topic, partitions }]),
+                timeout_ms: TIMEOUT_MS,
+            };
+            cx.client.call(Target::Controller, &request).await?;
+        }
+        Ok(())
+    }
 }

@@ -2,6 +2,7 @@
 
 pub mod grace;
 pub mod purge;
+pub mod restores;
 
 use crate::id::{ProducerId, TopicId, TopicPartition};
 use crate::metadata::image::{Image, Topic};

@@ -8,9 +8,11 @@ use crate::metadata::command::{AlterConfigs, Alteration, Configured, Mode, Topic
 use crate::metadata::record::{Broker, BrokerId, DirectoryId};
 use crate::metadata::tiering::{LeaderHold, RestoredTopic, TieringCommand};
 use crate::metadata::{Command, Controller, Image, Outcome, Record};
+use crate::tiered::restores::{self, Restore};
 use crate::tiered::{self, ENABLE, OWNER, RESTORING};
 
 const FIRST: TopicPartition = TopicPartition { topic: TopicId([7; 16]), index: PartitionIndex(0) };
+const SOURCE: TopicId = TopicId([9; 16]);
 const DIRECTORIES: [DirectoryId; 2] = [DirectoryId([3; 16]), DirectoryId([4; 16])];
 
 /// The command of a word such as `hold=5,9`.
@@ -38,6 +40,20 @@ fn command(image: &Image, word: &str) -> Command {
             configs: configs(ENABLE, "true"),
             leader_epoch: LeaderEpoch(5),
         }),
+        "copy" => {
+            let configs = [restores::WRITER, (ENABLE, "true")].map(|(k, v)| (k.into(), v.into()));
+            let topic = RestoredTopic {
+                name: "t".into(),
+                id: TopicId([number(0) as u8; 16]),
+                partitions: number(1) as u32,
+                replication_factor: 3,
+                configs: Arc::new(configs.into()),
+                leader_epoch: LeaderEpoch(0),
+            };
+            let origin = Restore { source: SOURCE, source_name: "s".into(), ..Restore::default() };
+            TieringCommand::BeginTopic(topic, origin.to_string())
+        }
+        "open" => TieringCommand::OpenTopic(FIRST.topic, vec![(restores::WRITER.0.into(), None)]),
         "ids" => {
             let (broker, next) = (BrokerId::NONE, ProducerId(number(0).into()));
             TieringCommand::Restore(vec![Record::ProducerIds { broker, broker_epoch: -1, next }])
@@ -130,5 +146,22 @@ fn only_a_restore_replaces_the_owner_or_chooses_ids() {
         let found = (owner, image.partition_count(), tiered::deleted(&image).count(), first_id.0);
         assert_eq!((found, image.next_producer_id()), (expected, first_id), "{words}");
         assert!(!image.broker_configs(None).keys().any(|name| tiered::is_reserved(name)));
+    }
+}
+
+#[test]
+fn a_restored_topic_keeps_its_source_from_expiring_until_it_is_open_or_deleted() {
+    // The partitions, whether the source is in use, and the stale configs.
+    for (words, expected) in [
+        ("!open copy=7,1 copy=7,3 copy=7,2 !copy=8,1", (3, true, 0)),
+        ("copy=7,1 open open !copy=7,2", (1, false, 0)),
+        ("copy=7,1 delete !open !copy=7,1", (0, false, 1)),
+        ("begin=a !copy=7,1", (0, false, 0)),
+    ] {
+        let image = after(&format!("owner=a {words}"));
+        let is_source = restores::is_source(&image, SOURCE);
+        let found = (image.partition_count(), is_source, restores::stale(&image).count());
+        assert_eq!(found, expected, "{words}");
+        assert!(!tiered::is_held(&image, FIRST) && !restores::is_source(&image, FIRST.topic));
     }
 }

@@ -31,6 +31,11 @@ pub enum TieringCommand {
     RestoreTopic(RestoredTopic),
     /// During a restore, writes configs, quotas, ACLs and credentials, and leaps producer ids.
     Restore(Vec<Record>),
+    /// Creates the read-only topic of a `topic restore` with the config of its
+    /// [origin](crate::tiered::restores::Restore), or adds its missing partitions.
+    BeginTopic(RestoredTopic, String),
+    /// Sets or removes configs of such a topic, which then takes writes.
+    OpenTopic(TopicId, Vec<(String, Option<String>)>),
 }
 
 /// A leader that must compare its log with the store.
@@ -44,7 +49,7 @@ pub struct LeaderHold {
     pub least: LeaderEpoch,
 }
 
-/// A topic of a lost cluster.
+/// A topic that a restore creates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RestoredTopic {
     /// The name.
@@ -69,10 +74,7 @@ impl TieringCommand {
         match self {
             TieringCommand::SetConfigs(configs) => {
                 out.put_u8(0);
-                put_list(&mut out, configs, |out, (name, value)| {
-                    put_string(out, name);
-                    put_nullable_string(out, value.as_deref());
-                });
+                put_changes(&mut out, configs);
             }
             TieringCommand::Hold(holds) => {
                 out.put_u8(1);
@@ -98,6 +100,16 @@ impl TieringCommand {
                 out.put_u8(5);
                 put_list(&mut out, records, |out, record| put_bytes(out, &record.encode()));
             }
+            TieringCommand::BeginTopic(topic, origin) => {
+                out.put_u8(6);
+                topic.put(&mut out);
+                put_string(&mut out, origin);
+            }
+            TieringCommand::OpenTopic(id, configs) => {
+                out.put_u8(7);
+                out.put_slice(&id.0);
+                put_changes(&mut out, configs);
+            }
         }
         out.freeze()
     }
@@ -110,9 +122,7 @@ impl TieringCommand {
     pub fn decode(bytes: &[u8]) -> Result<TieringCommand, DecodeError> {
         let reader = &mut Reader::new(bytes);
         let command = match reader.array()? {
-            [0] => TieringCommand::SetConfigs(reader.list(|one| {
-                Ok((one.string()?.to_owned(), one.nullable_string()?.map(str::to_owned)))
-            })?),
+            [0] => TieringCommand::SetConfigs(changes(reader)?),
             [1] => TieringCommand::Hold(reader.list(|one| {
                 Ok(LeaderHold {
                     partition: partition(one)?,
@@ -127,6 +137,10 @@ impl TieringCommand {
             },
             [4] => TieringCommand::RestoreTopic(RestoredTopic::read(reader)?),
             [5] => TieringCommand::Restore(reader.list(|one| Record::decode(one.bytes()?))?),
+            [6] => {
+                TieringCommand::BeginTopic(RestoredTopic::read(reader)?, reader.string()?.into())
+            }
+            [7] => TieringCommand::OpenTopic(TopicId(reader.array()?), changes(reader)?),
             [kind] => return reader.fault(Fault::RecordVersion { key: kind.into(), version: 0 }),
         };
         reader.end().map(|()| command)
@@ -158,6 +172,17 @@ impl RestoredTopic {
             leader_epoch: epoch(reader)?,
         })
     }
+}
+
+fn put_changes(out: &mut BytesMut, configs: &[(String, Option<String>)]) {
+    put_list(out, configs, |out, (name, value)| {
+        put_string(out, name);
+        put_nullable_string(out, value.as_deref());
+    });
+}
+
+fn changes(reader: &mut Reader<'_>) -> Result<Vec<(String, Option<String>)>, DecodeError> {
+    reader.list(|one| Ok((one.string()?.to_owned(), one.nullable_string()?.map(str::to_owned))))
 }
 
 fn put_leader(out: &mut BytesMut, partition: TopicPartition, epoch: LeaderEpoch) {

@@ -2,6 +2,7 @@
 
 mod command;
 mod restore;
+mod restored_topic;
 
 use std::collections::BTreeMap;
 
@@ -13,6 +14,7 @@ use crate::metadata::record::{MAX_STRING, Record};
 
 pub use command::{LeaderHold, RestoredTopic, TieringCommand};
 pub use restore::is_restorable;
+pub use restored_topic::name_fault;
 
 /// The highest epoch that a command may ask for, which leaves room for later elections.
 const MAX_EPOCH: i32 = 2_000_000_000;
@@ -33,6 +35,9 @@ pub fn decide(
             Ok(Vec::from_iter(holds::release(image, *partition, *epoch)))
         }
         TieringCommand::BeginRestore { owner, marker } => restore::begin(image, owner, marker),
+        TieringCommand::BeginTopic(topic, origin) => check_epoch(topic.leader_epoch)
+            .and_then(|()| restored_topic::begin(placer, image, topic, origin)),
+        TieringCommand::OpenTopic(id, configs) => restored_topic::open(image, *id, configs),
         _ if !tiered::is_restoring(image) => {
             Err("no restore is running; start one with `corelog cluster restore`".to_owned())
         }

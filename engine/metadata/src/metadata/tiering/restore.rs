@@ -64,7 +64,8 @@ pub(super) fn topic(
     for (index, replicas) in (present..).zip(replicas) {
         let mut state = placer.record(wanted.id, PartitionIndex(index), replicas);
         state.leader_epoch = wanted.leader_epoch;
-        if tiered::is_true(wanted.configs.get(tiered::ENABLE)) {
+        // Only in the restore of a cluster does the store have records under this id.
+        if tiered::is_restoring(image) && tiered::is_true(wanted.configs.get(tiered::ENABLE)) {
             state.recovery = LeaderRecovery::Held(HoldReason::Restored);
             state.isr = vec![state.leader];
         }

@@ -8,12 +8,13 @@ use std::ops::Range;
 use bytes::Bytes;
 use corelog_base::id::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Timestamp};
 use corelog_base::record::TransactionEnd::{self, Aborted, Committed};
+use corelog_base::record::copied::plain_header;
 use corelog_base::record::retain::{is_placeholder, retain};
 use corelog_base::record::{
     BatchBuilder, BatchHeader, Codec, Marker, NewRecord, Sequence, recompress, split,
 };
 
-use super::batch::{Batch, plain_header};
+use super::batch::Batch;
 use super::run::{GAP_MAX, WORK_BYTES};
 use super::{Comparison, Malformed, Run, compare, fill, limits, prepare};
 use properties::{NOW, checked, renew_crcs};
