@@ -7,7 +7,7 @@ use corelog_core::id::{LeaderEpoch, Offset, Timestamp, TopicId, TopicPartition};
 use corelog_core::remote::cluster::{ClusterObject, TopicObject};
 use corelog_core::remote::manifest::{Name, ObjectRef, PageRef, RemoteManifest};
 use corelog_core::remote::object::{EndState, Index};
-use corelog_core::remote::{keys, page};
+use corelog_core::remote::{history, keys, page};
 
 libfuzzer_sys::fuzz_target!(|body: &[u8]| check(body));
 
@@ -17,7 +17,11 @@ fn check(body: &[u8]) {
     };
     let partition = TopicPartition::default();
     if let Ok(mut manifest) = RemoteManifest::decode(partition, &seal(&[0; 20])) {
-        assert_eq!(manifest.encode(partition), seal(&[0; 20]));
+        let again = RemoteManifest::decode(partition, &manifest.encode(partition));
+        assert_eq!(again.as_ref(), Ok(&manifest));
+        _ = history::resolve(partition, &manifest, manifest.log.saved, &history::Pages::new());
+        _ = manifest.stored_bytes();
+        _ = manifest.history.expire(history::Deadline { time: manifest.log.saved, count: 1 });
         let log = &mut manifest.log;
         assert_eq!(log.locate(log.start).is_some(), log.start < log.end);
         _ = log.trim(Offset(log.end.0 / 2), &[]);

@@ -33,6 +33,8 @@ pub enum Key<'a> {
     Object(TopicPartition, Name),
     /// See [`page`].
     Page(TopicPartition, Name),
+    /// See [`history`].
+    History(TopicPartition, Name),
 }
 
 /// A metadata snapshot.
@@ -84,6 +86,12 @@ pub fn page(partition: TopicPartition, name: Name) -> String {
     format!("{}/{name}.page", folder(partition))
 }
 
+/// A page of a manifest's history.
+#[must_use]
+pub fn history(partition: TopicPartition, name: Name) -> String {
+    format!("{}/{name}.history", folder(partition))
+}
+
 /// The most bytes of the object with this key. A reader of a snapshot or of batches usually knows
 /// the exact length instead.
 #[must_use]
@@ -91,7 +99,7 @@ pub fn longest(key: &str) -> u64 {
     let mib = match parse(key) {
         Some(Key::Snapshot(_) | Key::Object(..)) => 512,
         None if key == RESTORE => 64,
-        Some(Key::Manifest(_)) => 16,
+        Some(Key::Manifest(_) | Key::History(..)) => 16,
         Some(Key::Topic(_)) => 4,
         Some(Key::Cluster | Key::Page(..) | Key::Deleted(..)) | None => 1,
     };
@@ -120,6 +128,7 @@ pub fn parse(key: &str) -> Option<Key<'_>> {
             match file.split_once('.') {
                 Some((name, "log")) => Some(Key::Object(partition, parse_name(name)?)),
                 Some((name, "page")) => Some(Key::Page(partition, parse_name(name)?)),
+                Some((name, "history")) => Some(Key::History(partition, parse_name(name)?)),
                 _ => (file == "manifest").then_some(Key::Manifest(partition)),
             }
         }

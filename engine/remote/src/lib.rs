@@ -3,6 +3,7 @@
 pub mod catalog;
 pub mod cluster;
 mod frame;
+pub mod history;
 pub mod keys;
 pub mod load;
 pub mod manifest;

@@ -1,6 +1,6 @@
 //! A partition's remote manifest: the only object of a partition that changes.
 
-mod codec;
+pub(crate) mod codec;
 mod log;
 
 use std::fmt;
@@ -10,6 +10,7 @@ use corelog_base::id::{LeaderEpoch, Offset, Timestamp};
 
 pub(crate) use self::codec::{get_object, put_object};
 pub use self::log::Located;
+use crate::history::History;
 
 /// The objects of one partition, and who may add to them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,8 +25,10 @@ pub struct RemoteManifest {
     pub purpose: Purpose,
     /// The uploaded records.
     pub log: RemoteLog,
-    /// A replaced backup, and the time of its replacement.
-    pub previous: Option<(RemoteLog, Timestamp)>,
+    /// The number of the topic's last purge that this partition has completed.
+    pub purged: u64,
+    /// The earlier states, and their objects.
+    pub history: History,
 }
 
 /// One leadership of a partition.
@@ -57,9 +60,6 @@ pub struct RemoteLog {
     pub bytes: u64,
     /// The time up to which the objects have the committed records, as of the last upload.
     pub saved: Timestamp,
-    /// The leader's log end when tiering began. A log without a tiered start may have deleted
-    /// records up to here before that.
-    pub tiered_since: Offset,
     /// The uploaded end when tiering was last turned off. A replica that has missed this may have
     /// a local start up to here, and the objects below it are gone.
     pub dropped_until: Offset,
@@ -118,6 +118,43 @@ pub struct PageRef {
     pub bytes: u64,
     /// Their greatest timestamp.
     pub max_timestamp: Timestamp,
+}
+
+impl RemoteManifest {
+    /// A manifest of version 1, without a past.
+    #[must_use]
+    pub fn new(owner: String, claim: Claim, purpose: Purpose, log: RemoteLog) -> RemoteManifest {
+        let history = History { is_old_format: true, ..History::default() };
+        RemoteManifest { owner, claim, writes: 1, purpose, log, purged: 0, history }
+    }
+
+    /// The bytes of all objects that it lists, with those of the history.
+    #[must_use]
+    pub fn stored_bytes(&self) -> u64 {
+        self.log.stored_bytes().saturating_add(self.history.bytes())
+    }
+
+    /// The earliest time whose state is known.
+    #[must_use]
+    pub fn restorable_from(&self) -> Timestamp {
+        match self.history.is_old_format {
+            true => self.log.saved.max(self.history.last_change()),
+            false => self.history.from,
+        }
+    }
+
+    /// Whether the partition is neither tiered nor saved any more, so that `log` says nothing.
+    #[must_use]
+    pub fn is_ended(&self) -> bool {
+        let is_off = self.history.keep_ms.is_none() && !self.history.is_old_format;
+        is_off && self.purpose == Purpose::Backup && self.log.objects.is_empty()
+    }
+
+    /// Whether it is of an untiered partition, and lists nothing at all.
+    #[must_use]
+    pub fn is_vacant(&self) -> bool {
+        self.purpose == Purpose::Backup && self.log.objects.is_empty() && self.history.is_empty()
+    }
 }
 
 impl fmt::Display for Name {

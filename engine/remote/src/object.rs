@@ -1,6 +1,7 @@
 //! An object of a log: Kafka batches, their [`Index`], and the [`EndState`] of their producers.
 
 mod builder;
+mod cut;
 mod index;
 mod state;
 
@@ -9,6 +10,7 @@ use corelog_base::id::Timestamp;
 use corelog_base::record::batch::total_len;
 
 pub use self::builder::{Builder, Built, INTERVAL_BYTES, Settings};
+pub use self::cut::cut;
 pub use self::index::{Index, Interval};
 pub use self::state::{EndState, Outcome};
 use crate::frame::Malformed;

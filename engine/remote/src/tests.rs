@@ -11,6 +11,7 @@ use corelog_base::record::{BatchBuilder, Codec, Marker, NewRecord, Sequence, Tra
 use proptest::prelude::{prop_assert_eq, proptest};
 
 use crate::cluster::{ClusterObject, Revision, SnapshotRef, TopicObject};
+use crate::history::Change;
 use crate::keys::{self, Key};
 use crate::manifest::{
     Claim, Located, Name, ObjectRef, PageRef, Purpose, RemoteLog, RemoteManifest,
@@ -71,21 +72,19 @@ fn version_1_of_a_partition_is_stable() {
         end: Offset(30),
         bytes: 200,
         saved: Timestamp(99),
-        tiered_since: Offset(13),
         dropped_until: Offset(11),
         compacted: Offset(14),
         epochs: vec![(EPOCH, Offset(12))],
         pages: vec![first_page()],
         objects: vec![entry(20)],
     };
-    let manifest = RemoteManifest {
-        owner: "me".into(),
-        claim: Claim { epoch: EPOCH, incarnation: [4; 16] },
-        writes: 5,
-        purpose: Purpose::Backup,
-        log,
-        previous: Some((RemoteLog::starting_at(Offset(1)), Timestamp(6))),
-    };
+    let claim = Claim { epoch: EPOCH, incarnation: [4; 16] };
+    let mut manifest = RemoteManifest::new("me".into(), claim, Purpose::Backup, log);
+    (manifest.writes, manifest.history.generation.reach) = (5, Offset(13));
+    manifest
+        .history
+        .changes
+        .push(Change::of_previous(RemoteLog::starting_at(Offset(1)), Timestamp(6)));
     assert_eq!(manifest.encode(PARTITION), golden("manifest"));
     assert_eq!(RemoteManifest::decode(PARTITION, &golden("manifest")), Ok(manifest));
     assert_eq!(page::encode(&first_page(), &[entry(10)]), golden("page"));
@@ -178,6 +177,7 @@ fn only_our_own_keys_parse() {
         (object.replace("/00", "/"), None),
         (object, Some(Key::Object(PARTITION, name(10)))),
         (keys::page(PARTITION, name(0)), Some(Key::Page(PARTITION, name(0)))),
+        (keys::history(PARTITION, name(0)), Some(Key::History(PARTITION, name(0)))),
         (keys::manifest(PARTITION), Some(Key::Manifest(PARTITION))),
         (keys::topic(TOPIC), Some(Key::Topic(TOPIC))),
         (keys::deleted(TOPIC, "me"), Some(Key::Deleted(TOPIC, "me"))),
@@ -195,7 +195,7 @@ proptest! {
             if step < 0 {
                 list.push(entry(log.end.0));
                 log.push(entry(log.end.0), &[(LeaderEpoch(log.end.0 as i32 / 30), log.end)]);
-                pages.extend(log.spill(3, EPOCH, 0).map(|(page, all)| (page.name, all)));
+                pages.extend(log.spill(3, EPOCH, || 0).into_iter().map(|(page, all)| (page.name, all)));
             } else {
                 let start = log.start.plus(step);
                 let trimmed = log.trim(start, &[]);

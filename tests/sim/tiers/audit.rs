@@ -299,8 +299,8 @@ impl Audit {
         let (manifest, log) = (&new.manifest, &new.manifest.log);
         let about = (partition, manifest.purpose, manifest.claim.epoch, log.start..log.end);
         env.trace.note(env.now, "listed", &[manifest.writes], &about);
-        let replaced = history.listing.as_ref().and_then(|old| old.manifest.previous.as_ref());
-        if manifest.previous.is_some() && manifest.previous.as_ref() != replaced {
+        let old = history.listing.as_ref().map(|old| old.manifest.history.generation.number);
+        if old.is_some_and(|old| old < manifest.history.generation.number) {
             self.reached.push(TierPath::BackupReplaced);
         }
         self.reached.extend(new.gap().map(|_| TierPath::CompactedBackup));

@@ -65,9 +65,6 @@ impl Listing {
         let manifest = RemoteManifest::decode(partition, get(store, &keys::manifest(partition))?);
         let manifest = manifest.map_err(|why| format!("T3: the manifest is {why:?}"))?;
         let (mut used, mut batches) = (BTreeSet::from([keys::manifest(partition)]), Vec::new());
-        if let Some((previous, _)) = &manifest.previous {
-            objects((partition, previous), store, &mut used)?;
-        }
         for object in objects((partition, &manifest.log), store, &mut used)? {
             let key = keys::object(partition, object.name);
             if !parsed.contains_key(&key) {

@@ -12,7 +12,7 @@ use crate::group::{AssignTasks, AssignedTasks};
 use crate::id::{EffectId, Offset, Timestamp, TopicPartition};
 use crate::io::dead_letters::{BuildLetters, LetterBatch};
 use crate::io::download::{Download, Downloaded};
-use crate::io::packing::{Pack, Packed};
+use crate::io::packing::{Cut, CutResult, Pack, Packed};
 use crate::log::{CopiedBatch, CopyBatch};
 use crate::metadata::job::{Decided, Undecidable, Undecided};
 use crate::metadata::replay::{Replay, Replayed};
@@ -72,6 +72,8 @@ pub enum Job {
     DeadLetters(BuildLetters),
     /// Batches for an object of the store.
     Pack(Box<Pack>),
+    /// An object of the store that is to lose its deleted records.
+    Cut(Box<Cut>),
     /// Bytes from the object store, to be verified.
     Download(TopicPartition, Box<Download>, Bytes),
 }
@@ -103,6 +105,8 @@ pub enum Finished {
     DeadLetters(LetterBatch),
     /// To [`Job::Pack`]; `None` if a batch is damaged.
     Packed(Option<Packed>),
+    /// To [`Job::Cut`].
+    Cut(CutResult),
     /// To [`Job::Download`].
     Downloaded(Box<Result<Downloaded, Malformed>>),
 }
@@ -132,6 +136,7 @@ impl Job {
                 Finished::Downloaded(Box::new(download.verify(partition, bytes)))
             }
             Job::Pack(pack) => Finished::Packed(pack.run()),
+            Job::Cut(cut) => Finished::Cut(cut.run()),
             Job::Replay(replay) => Finished::Replayed(replay.run()),
             Job::Compare(old, new, placement, anchors) => {
                 let delta = Delta::from_snapshot(&old, &new);

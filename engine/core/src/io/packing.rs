@@ -1,4 +1,4 @@
-//! The job that verifies local batches and adds them to an object.
+//! The jobs that make objects: of local batches, which they verify, or of another object.
 
 use std::ops::Range;
 
@@ -9,8 +9,9 @@ use crate::log::Span;
 use crate::position::Boundary;
 use crate::producer::AbortedTransaction;
 use crate::record::{BatchHeader, split};
-use crate::remote::manifest::Name;
-use crate::remote::object::{Builder, Built, EndState, Settings};
+use crate::remote::Malformed;
+use crate::remote::manifest::{Name, ObjectRef};
+use crate::remote::object::{self, Builder, Built, EndState, Settings};
 
 /// An object that lacks batches.
 #[derive(Clone, Debug)]
@@ -49,6 +50,24 @@ pub(crate) enum Packing {
     Open(Box<Draft>),
     /// `None` if the offsets have no batch.
     Finished(Option<Box<Built>>),
+}
+
+/// Rewrites an object without the records below `start`.
+#[derive(Debug)]
+pub struct Cut {
+    pub(crate) object: ObjectRef,
+    pub(crate) bytes: Bytes,
+    pub(crate) start: Offset,
+    pub(crate) name: Name,
+}
+
+/// The new object of a [`Cut`], unless the old one has no such record.
+pub type CutResult = Result<Option<Box<(ObjectRef, Bytes)>>, Malformed>;
+
+impl Cut {
+    pub(crate) fn run(self) -> CutResult {
+        Ok(object::cut(&self.object, &self.bytes, self.start, self.name)?.map(Box::new))
+    }
 }
 
 /// Whether a batch has offsets without a record.

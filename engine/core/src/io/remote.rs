@@ -34,7 +34,7 @@ pub struct RemoteLimits {
     pub backup_interval_ms: Option<u64>,
     /// `remote.log.backup.keep.ms`, also without backups.
     pub backup_keep_ms: u64,
-    /// The time between two searches for orphans, and for which a replaced backup is kept.
+    /// The time between two searches for orphans, and for which a copy that differs is kept.
     pub sweep_interval_ms: u64,
     /// The least time between two writes of one manifest.
     pub manifest_interval_ms: u64,
@@ -113,6 +113,11 @@ pub struct RemoteFacts {
     pub end: Option<Offset>,
     /// Bytes of the uploaded batches.
     pub bytes: u64,
+    /// Bytes of all of the partition's objects: with their indexes, the history, and uploads that
+    /// are not listed yet.
+    pub stored_bytes: u64,
+    /// The part of those that only the history keeps.
+    pub history_bytes: u64,
     /// Bytes of both tiers, each counted once.
     pub total_bytes: u64,
     /// The number of objects.

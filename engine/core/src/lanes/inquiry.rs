@@ -211,15 +211,14 @@ mod tests {
                 store.objects.insert(keys::object(PARTITION, name), built.parts.concat().into());
             }
             log.push(built.object, &built.epochs);
-            if let Some((page, objects)) = log.spill(3, epoch, nonce) {
+            for (page, objects) in log.spill(3, epoch, || nonce) {
                 store
                     .objects
                     .insert(keys::page(PARTITION, page.name), page::encode(&page, &objects));
             }
         }
         let (claim, purpose) = (Claim { epoch, incarnation: [1; 16] }, Purpose::Tiered);
-        let manifest =
-            RemoteManifest { owner: "a".into(), claim, writes: 1, purpose, log, previous: None };
+        let manifest = RemoteManifest::new("a".into(), claim, purpose, log);
         store.objects.insert(keys::manifest(PARTITION), manifest.encode(PARTITION));
         store
     }

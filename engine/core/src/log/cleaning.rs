@@ -100,6 +100,11 @@ impl Log {
         (dirt.share > 0 && is_due && is_sound()).then_some(dirt)
     }
 
+    /// The records before this offset have been compacted.
+    pub(crate) fn cleaned_offset(&self) -> Offset {
+        self.cleaning.cleaned
+    }
+
     /// Whether compaction may have removed records of this log.
     pub(crate) fn was_compacted(&self) -> bool {
         // A segment that begins before the log does may only have been trimmed.

@@ -6,18 +6,21 @@
 
 use std::sync::Arc;
 
-use crate::id::{Instant, Offset};
+use bytes::Bytes;
+
+use crate::id::{Instant, LeaderEpoch, Offset, Timestamp};
 use crate::io::notice::remote::Stall;
-use crate::remote::manifest::{Claim, ObjectRef, PageRef, Purpose, RemoteLog, RemoteManifest};
+use crate::remote::history::Generation;
+use crate::remote::keys;
+use crate::remote::manifest::{Claim, Purpose, RemoteLog, RemoteManifest};
 use crate::remote::store::{
     Operation, Outage, PutMode, Response, StoreError, StoreResult, Version,
 };
-use crate::remote::{keys, page};
 use crate::tiered;
 use crate::tiering::objects::{first_base, read_manifest};
 use crate::tiering::pool::Receiver;
-use crate::tiering::start;
 use crate::tiering::visit::{Halt, Step, Visit, failure};
+use crate::tiering::{revision, start};
 
 #[derive(Debug, Default)]
 enum State {
@@ -35,7 +38,7 @@ enum State {
 #[derive(Debug)]
 struct Write {
     /// Uploaded before the manifest.
-    pages: Vec<(PageRef, Vec<ObjectRef>)>,
+    objects: Vec<(String, Bytes)>,
     manifest: Arc<RemoteManifest>,
     mode: PutMode,
     is_claim: bool,
@@ -46,9 +49,12 @@ struct Write {
 pub(super) enum Progress {
     /// The partition needs no manifest yet.
     Absent,
-    Claimed {
-        is_new: bool,
-    },
+    /// The manifest did not exist.
+    Created,
+    /// It may be another than this leader has written last.
+    Claimed,
+    /// It is this leader's own, after a write that has failed.
+    Reclaimed,
     /// A change has replaced this manifest.
     Replaced(Arc<RemoteManifest>),
     Unchanged,
@@ -155,18 +161,28 @@ impl Writer {
         };
         v.partitions.set_remote_manifest(v.partition, write.manifest.clone());
         self.next_write = v.now().plus_ms(v.limits().manifest_interval_ms);
+        let writes = write.manifest.writes;
         match self.manifest.replace(write.manifest) {
             Some(old) if !write.is_claim => Progress::Replaced(old),
-            _ => Progress::Claimed { is_new: write.mode == PutMode::Create },
+            _ if write.mode == PutMode::Create => Progress::Created,
+            Some(old) if old.writes < writes => Progress::Reclaimed,
+            _ => Progress::Claimed,
         }
     }
 
-    /// Begins a write, which the next polls complete.
-    pub(super) fn write(&mut self, manifest: RemoteManifest, v: &mut Visit<'_, '_>) {
+    /// Begins a write, which the next polls complete. The objects are uploaded first.
+    pub(super) fn write(
+        &mut self,
+        manifest: RemoteManifest,
+        objects: Vec<(String, Bytes)>,
+        v: &mut Visit<'_, '_>,
+    ) {
         let State::Claimed(version) = std::mem::take(&mut self.state) else {
             unreachable!("only a claimed manifest is changed");
         };
-        self.state = State::Writing(Write::new(manifest, Some(version), false, v));
+        let mut write = Write::new(manifest, Some(version), false, v);
+        write.objects.extend(objects);
+        self.state = State::Writing(write);
         v.wake_in(0);
     }
 }
@@ -179,13 +195,13 @@ impl Write {
         v: &mut Visit<'_, '_>,
     ) -> Write {
         manifest.writes += 1;
-        let (entries, epoch) = (v.limits().page_entries, manifest.claim.epoch);
-        let pages = std::iter::from_fn(|| manifest.log.spill(entries, epoch, v.nonce())).collect();
+        let (partition, entries) = (v.partition, v.limits().page_entries);
+        let objects = manifest.spill(partition, entries, || v.nonce());
         let mode = over.map_or(PutMode::Create, PutMode::Update);
-        Write { pages, manifest: Arc::new(manifest), mode, is_claim }
+        Write { objects, manifest: Arc::new(manifest), mode, is_claim }
     }
 
-    /// The result of the manifest's write, or of the first page that has failed; with its key.
+    /// The result of the manifest's write, or of the first object that has failed; with its key.
     fn poll(
         &mut self,
         receiver: &mut Receiver,
@@ -193,18 +209,17 @@ impl Write {
     ) -> Step<(String, StoreResult)> {
         let partition = v.partition;
         loop {
-            let next = self.pages.last();
-            let key = next
-                .map_or_else(|| keys::manifest(partition), |one| keys::page(partition, one.0.name));
+            let next = self.objects.last();
+            let key = next.map_or_else(|| keys::manifest(partition), |(key, _)| key.clone());
             let put = || {
                 let (bytes, mode) = match next {
-                    Some((page, objects)) => (page::encode(page, objects), PutMode::Immutable),
+                    Some((_, bytes)) => (bytes.clone(), PutMode::Immutable),
                     None => (self.manifest.encode(partition), self.mode.clone()),
                 };
                 Operation::Put { key: key.clone(), parts: vec![bytes], mode }
             };
             let result = v.request(receiver, put)?;
-            if result.is_err() || self.pages.pop().is_none() {
+            if result.is_err() || self.objects.pop().is_none() {
                 return Ok((key, result));
             }
         }
@@ -227,21 +242,25 @@ fn claimed(found: &RemoteManifest, v: &mut Visit<'_, '_>) -> Step<RemoteManifest
         }
         return Err(Halt::Stall(Stall::Fenced(found.claim.epoch)));
     }
-    // The lost cluster may have turned tiering on without converting its backup.
-    let is_restored = found.claim.incarnation == [0; 16] && v.is_held();
-    let purpose = if is_restored { Purpose::Tiered } else { found.purpose };
-    Ok(RemoteManifest { claim, purpose, ..found.clone() })
+    let mut manifest = RemoteManifest { claim, ..found.clone() };
+    // The lost cluster may have turned tiering on while the restore took its manifest.
+    if found.claim.incarnation == [0; 16] && v.is_held() {
+        manifest.purpose = Purpose::Tiered;
+    }
+    revision::adopt(&mut manifest, v);
+    Ok(manifest)
 }
 
 fn first(v: &Visit<'_, '_>) -> RemoteManifest {
-    let tiered_since = v.log().watermarks().end().offset;
-    RemoteManifest {
-        owner: tiered::owner(v.cx.placement.image()).expect("the store has an owner").to_owned(),
-        claim: own_claim(v),
-        // Above the count of a lost manifest, which readers may still have.
-        writes: u64::try_from(v.time.wall.0).unwrap_or(0),
-        purpose: if v.policy.is_tiered { Purpose::Tiered } else { Purpose::Backup },
-        log: RemoteLog { tiered_since, ..RemoteLog::starting_at(v.local_start()) },
-        previous: None,
-    }
+    let owner = tiered::owner(v.cx.placement.image()).expect("the store has an owner").to_owned();
+    let purpose = if v.policy.is_tiered { Purpose::Tiered } else { Purpose::Backup };
+    let log = RemoteLog::starting_at(v.local_start());
+    let mut manifest = RemoteManifest::new(owner, own_claim(v), purpose, log);
+    // Above the count of a lost manifest, which readers may still have.
+    manifest.writes = u64::try_from(v.time.wall.0).unwrap_or(0);
+    revision::adopt(&mut manifest, v);
+    // The objects of a lost manifest may be of any epoch.
+    manifest.history.generation = Generation { epoch: LeaderEpoch(0), ..revision::generation(v) };
+    manifest.history.from = Timestamp(0);
+    manifest
 }

@@ -17,7 +17,7 @@ use crate::tiering::visit::{Halt, Step, Visit, failure};
 /// The end of the closed segments that are past the local retention, if there are any. Closes an
 /// active segment that is past it too.
 pub(super) fn due(v: &mut Visit<'_, '_>) -> Option<Offset> {
-    if !(v.policy.is_tiered && v.policy.uploads) {
+    if !v.policy.evicts {
         return None;
     }
     let until = v.log().expired(v.log().config().local_retention(), v.time)?;

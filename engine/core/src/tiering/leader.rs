@@ -7,14 +7,17 @@ use crate::io::notice::remote::Stall;
 use crate::io::remote::RemoteFacts;
 use crate::log::Log;
 use crate::position::Boundary;
+use crate::remote::history::History;
 use crate::remote::manifest::{Purpose, RemoteLog, RemoteManifest};
 use crate::tiered;
 use crate::tiering::backlog::Backlog;
 use crate::tiering::claim::{Progress, Writer};
 use crate::tiering::eviction::{self, Eviction};
+use crate::tiering::expiry::Expiry;
 use crate::tiering::hold::HeldLeader;
 use crate::tiering::local::{SpanReader, Verdict};
 use crate::tiering::objects::PageReader;
+use crate::tiering::purge::{Purge, Revised};
 use crate::tiering::schedule::Schedule;
 use crate::tiering::sweep::{EVERYTHING, Sweeper};
 use crate::tiering::troubles::{Duty, Troubles};
@@ -41,6 +44,10 @@ pub(super) struct Leader {
     oldest_page: PageReader,
     eviction: Option<Box<Eviction>>,
     sweeper: Sweeper,
+    expiry: Expiry,
+    purge: Option<Box<Purge>>,
+    /// Whether this leader has created the manifest.
+    is_creator: bool,
 }
 
 impl Leader {
@@ -70,6 +77,7 @@ impl Leader {
 
     pub(super) fn add_facts(&self, facts: &mut RemoteFacts, log: &Log, now: Instant) {
         facts.end = facts.end.or(self.writer.is_absent().then_some(facts.local_start));
+        facts.stored_bytes += self.uploader.as_deref().map_or(0, Uploader::unlisted_bytes);
         facts.lag_ms = self.schedule.lag_ms(now);
         facts.unsaved_ms = self.schedule.unsaved_ms(now).max(self.backlog.age_ms(now));
         let [saved, due] = [self.saved, self.schedule.target()];
@@ -166,9 +174,15 @@ impl Leader {
     /// Claims the manifest, or completes a write. Returns whether a change has been written.
     fn settle(&mut self, v: &mut Visit<'_, '_>) -> Step<bool> {
         match self.writer.poll(v)? {
-            Progress::Claimed { is_new } => {
+            progress @ (Progress::Created | Progress::Claimed | Progress::Reclaimed) => {
                 (self.verdict, self.reader) = (None, SpanReader::default());
-                if is_new {
+                self.purge.iter_mut().for_each(|purge| purge.doubt());
+                if !matches!(progress, Progress::Reclaimed) {
+                    self.sweeper.restart();
+                    (self.expiry, self.purge) = Default::default();
+                    self.is_creator = matches!(progress, Progress::Created);
+                }
+                if matches!(progress, Progress::Created) {
                     // No earlier leader was to save this log.
                     self.backlog = Backlog::Empty;
                 } else {
@@ -177,9 +191,13 @@ impl Leader {
             }
             Progress::Replaced(old) => {
                 let new = self.writer.manifest().expect("it has been written");
-                if (old.purpose, &old.previous) != (new.purpose, &new.previous)
-                    || self.verdict.is_none()
-                {
+                let layout = |History { is_old_format, generation, .. }: &History| {
+                    (*is_old_format, generation.number)
+                };
+                // What the history has retired is swept when it expires.
+                if !new.history.is_old_format && !new.history.is_empty() {
+                    return Ok(true);
+                } else if layout(&old.history) != layout(&new.history) {
                     self.sweeper.request(EVERYTHING);
                 } else if old.log.start < new.log.start {
                     self.sweeper.request(Offset::ZERO..new.log.start);
@@ -265,58 +283,114 @@ impl Leader {
             return Ok(());
         }
         self.compare(&manifest.log, v)?;
-        let is_retired = revision::is_retired(&manifest, v);
-        if manifest.purpose == Purpose::Tiered && !is_retired && !self.agrees() {
+        let purposes = (manifest.purpose, revision::due_purpose(&manifest, v));
+        if purposes == (Purpose::Tiered, Purpose::Tiered) && !self.agrees() {
             return Err(Halt::Stall(Stall::Diverged(manifest.log.end)));
         }
         self.is_disputed = false;
-        if is_retired {
-            return self.swap(revision::retired(&manifest, self.agrees(), v), v);
+        if purposes != (Purpose::Tiered, Purpose::Backup) {
+            // A manifest that lacks offsets may be an old version, whose sweep would delete them.
+            start::learn(Some(&manifest), v).inspect_err(|_| self.writer.doubt())?;
         }
-        // A manifest that lacks offsets may be an old version. A sweep would delete their objects.
-        start::learn(Some(&manifest), v).inspect_err(|_| self.writer.doubt())?;
-        // Only a backup is replaced.
+        match self.tend(&manifest, v) {
+            Err(Halt::Wait) => Err(Halt::Wait),
+            // A damaged history must not hold up uploads.
+            tended => self.save(&manifest, v).and(tended),
+        }
+    }
+
+    /// Makes the next change of the manifest's history, if one is due.
+    fn tend(&mut self, manifest: &RemoteManifest, v: &mut Visit<'_, '_>) -> Step<()> {
+        let history = &manifest.history;
+        let order = tiered::purge::pending(v.cx.placement.image(), v.partition.topic)
+            .filter(|number| *number != manifest.purged && !history.is_old_format);
+        if self.purge.as_ref().map(|purge| purge.number()) != order {
+            self.purge = order.map(|number| Box::new(Purge::new(number, manifest, v)));
+            if order.is_some() {
+                self.abandon_uploads();
+            }
+        }
+        let is_revised = revision::needs_adoption(manifest, v) || self.sweeper.has_strays();
+        let is_overdue =
+            self.sweeper.takes_expired() && history.is_overdue(self.expiry.deadline(history, v));
+        if is_revised || is_overdue {
+            v.wait_until(self.writer.next_write())?;
+        }
+        if is_revised {
+            let mut next = manifest.clone();
+            revision::adopt(&mut next, v);
+            if let Some((strays, bytes)) = self.sweeper.take_strays() {
+                next.retire_strays(strays, bytes, v.time.wall);
+                // The manifest precedes every upload, so an earlier one is lost.
+                if self.is_creator {
+                    next.history.from = next.history.from.max(next.history.generation.began);
+                }
+            }
+            return self.write((next, Vec::new()), v);
+        }
+        if let Some(purge) = self.purge.as_mut().filter(|_| !revision::is_switched(manifest, v))
+            && let Some(revised) = purge.poll(manifest, &mut self.sweeper, v)?
+        {
+            return self.write(revised, v);
+        }
+        if is_overdue && let Some((history, bases)) = self.expiry.poll(history, v)? {
+            self.sweeper.request(bases);
+            return self.write((RemoteManifest { history, ..manifest.clone() }, Vec::new()), v);
+        }
+        Ok(())
+    }
+
+    /// Begins a write. It also ends the changes that are over, as far as that needs no request.
+    fn write(&mut self, (mut next, objects): Revised, v: &mut Visit<'_, '_>) -> Step<()> {
+        if self.sweeper.takes_expired() {
+            let deadline = self.expiry.deadline(&next.history, v);
+            self.sweeper.request(next.history.expire(deadline));
+        }
+        self.writer.write(next, objects, v);
+        Err(Halt::Wait)
+    }
+
+    /// Extends the manifest's generation, or makes the next one.
+    fn save(&mut self, manifest: &RemoteManifest, v: &mut Visit<'_, '_>) -> Step<()> {
+        let (is_backup, is_switched) =
+            (manifest.purpose == Purpose::Backup, revision::is_switched(manifest, v));
+        // A tier is replaced only when it ends.
         let fits = |uploader: &mut Uploader| {
             uploader.follow(&manifest.log)
-                && (manifest.purpose == Purpose::Backup || !uploader.is_replacement())
+                && (is_backup || is_switched || !uploader.is_replacement())
         };
         if self.uploader.as_deref_mut().is_some_and(|uploader| !fits(uploader)) {
             self.abandon_uploads();
         }
+        if is_backup && !is_switched && !v.policy.uploads {
+            return Ok(());
+        }
         let is_replacing = self.uploader.as_ref().map(|uploader| uploader.is_replacement());
-        let is_stale = manifest.purpose == Purpose::Backup
+        let is_stale = is_backup
             && (!self.agrees()
                 || is_replacing == Some(true)
-                || revision::is_outdated(&manifest.log, is_replacing.is_some(), v));
-        if is_stale { self.replace(&manifest, v) } else { self.extend(&manifest, v) }
+                || self.purge.as_ref().is_some_and(|purge| purge.outdates(manifest, v))
+                || revision::is_outdated(manifest, (is_replacing.is_some(), self.position), v));
+        if is_switched || is_stale { self.replace(manifest, v) } else { self.extend(manifest, v) }
     }
 
-    /// Writes a manifest whose log does not continue the present one.
-    fn swap(&mut self, manifest: RemoteManifest, v: &mut Visit<'_, '_>) -> Step<()> {
-        v.wait_until(self.writer.next_write())?;
-        if manifest.log.objects.is_empty() {
-            self.uploader = None;
-        }
-        self.verdict = None;
-        self.writer.write(manifest, v);
-        Err(Halt::Wait)
-    }
-
-    /// Replaces a backup. The old copy stays in place until the new one is complete.
+    /// Begins the next generation. With backups, the old one stays until the new one is complete.
     fn replace(&mut self, manifest: &RemoteManifest, v: &mut Visit<'_, '_>) -> Step<()> {
         if !self.agrees() {
             self.saved = Offset::ZERO;
         }
-        let copy = match self.uploader.as_mut().filter(|uploader| uploader.is_replacement()) {
-            _ if !v.policy.uploads || v.log().is_behind_epoch_start() => return Ok(()),
-            _ if v.policy.tail_ms.is_none() => RemoteLog::starting_at(v.local_start()),
+        let is_direct = v.policy.tail_ms.is_none()
+            || (manifest.log.objects.is_empty() && revision::is_switched(manifest, v));
+        let successor = match self.uploader.as_mut().filter(|uploader| uploader.is_replacement()) {
+            _ if is_direct => (RemoteLog::starting_at(v.local_start()), revision::generation(v)),
+            _ if v.log().is_behind_epoch_start() => return Ok(()),
             Some(uploader) => {
                 let Some(prefix) = uploader.listable(self.schedule.planned(), v) else {
                     return Ok(());
                 };
                 let mut copy = RemoteLog::starting_at(uploader.unlisted_from());
                 uploader.append_to(&mut copy, prefix);
-                copy
+                (copy, uploader.generation())
             }
             None => {
                 self.abandon_uploads();
@@ -325,7 +399,13 @@ impl Leader {
                 return Ok(());
             }
         };
-        self.swap(revision::replaced(manifest, copy, v), v)
+        v.wait_until(self.writer.next_write())?;
+        if successor.0.objects.is_empty() {
+            self.abandon_uploads();
+        }
+        let next = revision::replaced(manifest, successor, self.agrees(), v);
+        self.verdict = None;
+        self.write((next, Vec::new()), v)
     }
 
     fn extend(&mut self, manifest: &RemoteManifest, v: &mut Visit<'_, '_>) -> Step<()> {
@@ -334,8 +414,7 @@ impl Leader {
         let is_expired =
             !remote.objects.is_empty() && revision::due_start(manifest, v) >= remote.end;
         let is_due = !is_expired && (v.local_start()..self.schedule.target()).contains(&remote.end);
-        // A topic that is off but keeps its history continues its objects as the backup.
-        if self.uploader.is_none() && is_due && !(is_backup && v.policy.is_tiered) {
+        if self.uploader.is_none() && is_due {
             self.uploader = Some(Box::new(Uploader::extending(remote, is_backup, v)));
             v.wake_in(0);
         }
@@ -352,7 +431,6 @@ impl Leader {
             return Ok(());
         };
         v.wait_until(self.writer.next_write())?;
-        self.writer.write(next, v);
-        Err(Halt::Wait)
+        self.write((next, Vec::new()), v)
     }
 }

@@ -4,12 +4,14 @@
 //! - `replica`, `leader`, `follower`: a partition's duties, which each `visit` polls
 //! - `claim`, `revision`: the manifest's writes and contents; `hold`: a leader that is behind it
 //! - `schedule`, `upload`: new objects; `sweep`: unlisted ones; `backlog`: what a new leader finds
+//! - `expiry`, `purge`: the end of the manifest's history
 //! - `start`: retention; `eviction`: local deletion
 //! - `pool`: the limits that partitions share
 
 mod backlog;
 mod claim;
 mod eviction;
+mod expiry;
 mod follower;
 mod hold;
 mod leader;
@@ -17,6 +19,7 @@ mod local;
 mod objects;
 mod policy;
 mod pool;
+mod purge;
 mod replica;
 mod revision;
 mod schedule;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use crate::id::Offset;
 use crate::io::notice::remote::Stall;
+use crate::remote::history::{Change, HistoryPage};
 use crate::remote::keys::{self, Key};
 use crate::remote::manifest::{Located, ObjectRef, PageRef, RemoteLog, RemoteManifest};
 use crate::remote::object::EndState;
@@ -54,6 +55,17 @@ pub(super) fn read_state(
     let key = keys::object(v.partition, object.name);
     let bytes = v.get(receiver, &key, Some(object.state_range()))?;
     EndState::decode(object, &bytes).map_err(|why| malformed(&key, why))
+}
+
+/// Reads the changes that a page of the history has left.
+pub(super) fn read_changes(
+    receiver: &mut Receiver,
+    page: &HistoryPage,
+    v: &mut Visit<'_, '_>,
+) -> Step<Vec<Change>> {
+    let key = keys::history(v.partition, page.name);
+    let bytes = v.get(receiver, &key, None)?;
+    page.decode(&bytes).map_err(|why| malformed(&key, why))
 }
 
 /// Holds the page that was asked for last.

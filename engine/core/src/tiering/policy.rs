@@ -14,7 +14,10 @@ pub(super) struct Policy {
     /// Whether this broker has a store.
     pub(super) has_store: bool,
     pub(super) is_tiered: bool,
+    /// Whether the partition is saved, for its tier or for a backup.
     pub(super) uploads: bool,
+    /// Whether its saved local segments may go.
+    pub(super) evicts: bool,
     /// Tiering is off, and the remote records are to be deleted.
     pub(super) drops_history: bool,
     /// The time between two uploads of the tail.
@@ -31,7 +34,8 @@ impl Policy {
             (log.config().tiering, store.and_then(|it| it.backup_interval_ms));
         let topic = image.topic_by_id(log.partition().topic)?;
         let was_tiered = config.deletes_on_disable || topic.configs.contains_key(tiered::ENABLE);
-        if !(log.is_tiered() || backup_ms.is_some() || (was_tiered && store.is_some())) {
+        let may_have_objects = store.is_some() && (was_tiered || tiered::has_backup_objects(image));
+        if !(log.is_tiered() || backup_ms.is_some() || may_have_objects) {
             return None;
         }
         let name = &*topic.name;
@@ -42,12 +46,13 @@ impl Policy {
             _ => backup_ms,
         };
         let (is_tiered, is_restoring) = (config.is_enabled, tiered::is_restoring(image));
-        let uploads =
-            !is_restoring && if is_tiered { !config.is_copy_disabled } else { tail_ms.is_some() };
+        let evicts = is_tiered && !config.is_copy_disabled && !is_restoring;
+        let uploads = evicts || (tail_ms.is_some() && !is_restoring);
         Some(Policy {
             has_store: store.is_some(),
             is_tiered,
             uploads,
+            evicts,
             drops_history: !is_tiered && config.deletes_on_disable,
             tail_ms: tail_ms.filter(|_| uploads),
             has_positions: is_internal(name),

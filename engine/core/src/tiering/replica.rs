@@ -90,10 +90,14 @@ impl Replica {
 
     pub(super) fn facts(&self, log: &Log, now: Instant) -> Option<RemoteFacts> {
         let (manifest, position) = match &self.duties {
-            _ if !log.is_tiered() && !self.tenure.policy.uploads => return None,
             Duties::Leader(leader) => (leader.manifest(), leader.position()),
             Duties::Follower(follower) => (follower.manifest(), None),
         };
+        if !(log.is_tiered() || self.tenure.policy.uploads)
+            && manifest.is_none_or(|manifest| manifest.is_vacant())
+        {
+            return None;
+        }
         let mut facts = RemoteFacts {
             is_tiered: log.is_tiered(),
             log_start: log.log_start(),
@@ -101,7 +105,10 @@ impl Replica {
             total_bytes: log.size(),
             ..RemoteFacts::default()
         };
-        if let Some(remote) = manifest.map(|manifest| &manifest.log) {
+        if let Some(manifest) = manifest {
+            let remote = &manifest.log;
+            (facts.stored_bytes, facts.history_bytes) =
+                (manifest.stored_bytes(), manifest.history.bytes());
             facts.end = Some(remote.end);
             (facts.bytes, facts.objects) = (remote.bytes, remote.object_count());
             if log.has_remote() {

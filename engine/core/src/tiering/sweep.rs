@@ -1,19 +1,23 @@
 //! Deletes the objects that a leader's manifest does not list: expired ones and orphans alike.
 //!
-//! An object is garbage if a settled claim of at least its epoch neither lists it nor is about to.
-//! No later manifest can then list the object, so a deposed leader's sweep is safe too.
+//! An object is garbage if a settled claim of at least its epoch neither lists it, in its log or in
+//! its history, nor is about to. No later manifest can then need the object, so a deposed leader's
+//! sweep is safe too.
 //!
-//! But the manifest may be an earlier version, whose successors listed the only copy of some
-//! records. So an orphan of a tiered log stays until it expires, or the manifest has its records.
+//! But the manifest may be an earlier version, or a new one in place of a lost one. So where it has
+//! a history, the first pass after a claim, the *survey*, retires what it finds. And an orphan of a
+//! tiered log stays until it expires, or the manifest has its records.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
-use crate::id::{Instant, Offset};
-use crate::remote::keys::{self, Key};
-use crate::remote::manifest::{Name, PageRef, Purpose, RemoteLog, RemoteManifest};
+use crate::id::{Instant, LeaderEpoch, Offset};
+use crate::io::notice::remote::Stall;
+use crate::remote::history::{Change, HistoryPage, Item, Kind};
+use crate::remote::keys;
+use crate::remote::manifest::{Name, ObjectRef, PageRef, Purpose, RemoteManifest};
 use crate::remote::store::Operation;
-use crate::tiering::objects::PageReader;
+use crate::tiering::objects::{PageReader, read_changes};
 use crate::tiering::pool::Receiver;
 use crate::tiering::visit::{Halt, LISTED, Step, Visit, failure};
 
@@ -22,18 +26,32 @@ pub(super) const EVERYTHING: Range<Offset> = Offset::ZERO..Offset(i64::MAX);
 /// The keys of one listing that may be garbage.
 #[derive(Debug, Default)]
 struct Suspects {
-    objects: BTreeSet<Name>,
-    pages: BTreeSet<Name>,
-    /// The live pages that may list some of the objects, each with the start of its log.
-    unread: Vec<(PageRef, Offset)>,
+    /// With their lengths.
+    items: BTreeMap<Item, u64>,
+    /// The pages that may list some of the objects, each with the earliest start that needs it.
+    unread: BTreeMap<Name, (PageRef, Offset)>,
+    /// The same for the history, with the oldest page last.
+    unread_changes: Vec<HistoryPage>,
+    /// Whether they are to be retired rather than deleted.
+    are_strays: bool,
+    /// The last key of the listing, if there may be more.
+    last: Option<String>,
+}
+
+/// One pass over a range of bases.
+#[derive(Debug)]
+struct Pass {
+    after: String,
+    end: Offset,
+    /// Whether it covers everything, and has not failed so far.
+    is_whole: bool,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Sweeper {
     /// The bases that the next pass covers.
     wanted: Option<Range<Offset>>,
-    /// The last listed key of the present pass, and the base at which the pass ends.
-    pass: Option<(String, Offset)>,
+    pass: Option<Pass>,
     suspects: Option<Suspects>,
     pages: PageReader,
     receiver: Receiver,
@@ -41,6 +59,12 @@ pub(super) struct Sweeper {
     /// The bases of the orphans that the manifest has yet to reach, and its end at the last poll.
     unreached: Option<Range<Offset>>,
     end: Offset,
+    is_surveyed: bool,
+    /// Whether a page could not be read, which only its expiry may mend.
+    lacks_page: bool,
+    /// What the survey has found, with its bytes. It goes on once the manifest lists them.
+    strays: Option<(Vec<Item>, u64)>,
+    is_purging: bool,
 }
 
 fn widen(known: &mut Option<Range<Offset>>, bases: Range<Offset>) {
@@ -48,22 +72,25 @@ fn widen(known: &mut Option<Range<Offset>>, bases: Range<Offset>) {
     *known = Some(old.start.min(bases.start)..old.end.max(bases.end));
 }
 
-/// Whether an object or a page is expired, or `remote` has its records. Notes one that `remote` has
-/// yet to reach.
-fn is_redundant(key: &Key<'_>, remote: &RemoteLog, unreached: &mut Option<Range<Offset>>) -> bool {
-    let (name, compared) = match *key {
-        Key::Object(_, name) => (name, Some(name.base)),
-        Key::Page(_, name) => {
+/// Whether an orphan of a tiered log is expired, or of an earlier generation, or the manifest has
+/// its records. Notes one that the manifest has yet to reach.
+fn is_redundant(
+    Item { name, kind }: Item,
+    manifest: &RemoteManifest,
+    unreached: &mut Option<Range<Offset>>,
+) -> bool {
+    let (remote, history) = (&manifest.log, &manifest.history);
+    let compared = match kind {
+        _ if name.base < remote.start || name.epoch < history.generation.epoch => return true,
+        Kind::Object => Some(name.base),
+        Kind::Page if !history.is_recording() => {
             let at = remote.pages.partition_point(|page| page.end <= name.base);
-            (name, remote.pages.get(at).map(|page| page.end.plus(-1)))
+            remote.pages.get(at).map(|page| page.end.plus(-1))
         }
-        _ => return false,
+        Kind::Page | Kind::History => return true,
     };
-    if name.base < remote.start {
-        return true;
-    }
     let Some(offset) = compared.filter(|offset| *offset < remote.end) else {
-        widen(unreached, name.base..name.base.plus(1));
+        widen(unreached, name.base..Offset(name.base.0.saturating_add(1)));
         return false;
     };
     // A later epoch has reused the offset: no leader uploads its successors' records.
@@ -72,7 +99,37 @@ fn is_redundant(key: &Key<'_>, remote: &RemoteLog, unreached: &mut Option<Range<
 
 impl Sweeper {
     pub(super) fn request(&mut self, bases: Range<Offset>) {
-        widen(&mut self.wanted, bases);
+        if !bases.is_empty() {
+            widen(&mut self.wanted, bases);
+        }
+    }
+
+    /// Begins again, with a manifest that may be another than this leader has written.
+    pub(super) fn restart(&mut self) {
+        *self = Sweeper { next_full: self.next_full, ..Sweeper::default() };
+    }
+
+    /// Deletes all that is unlisted, whatever its age and its records.
+    pub(super) fn purge(&mut self) {
+        self.restart();
+        (self.is_purging, self.wanted) = (true, Some(EVERYTHING));
+    }
+
+    pub(super) fn is_purging(&self) -> bool {
+        self.is_purging
+    }
+
+    /// Whether what expires now would be deleted, and not be retired again by the survey.
+    pub(super) fn takes_expired(&self) -> bool {
+        self.is_surveyed || self.lacks_page
+    }
+
+    pub(super) fn has_strays(&self) -> bool {
+        self.strays.is_some()
+    }
+
+    pub(super) fn take_strays(&mut self) -> Option<(Vec<Item>, u64)> {
+        self.strays.take()
     }
 
     /// Looks again at the orphans that the manifest's end has passed.
@@ -93,36 +150,29 @@ impl Sweeper {
         is_pending: impl Fn(Name) -> bool,
         v: &mut Visit<'_, '_>,
     ) -> Step<()> {
-        if self.next_full.take_if(|at| *at <= v.now()).is_some() {
+        let needs_survey = !self.is_surveyed && self.pass.is_none() && !manifest.history.is_empty();
+        if self.next_full.take_if(|at| *at <= v.now()).is_some() || needs_survey {
             self.request(EVERYTHING);
         }
         self.next_full.get_or_insert(v.now().plus_ms(v.limits().sweep_interval_ms));
         self.follow(manifest.log.end);
+        if self.has_strays() {
+            return Err(Halt::Wait);
+        }
+        if self.pass.is_none() {
+            let Some(bases) = self.wanted.take() else { return Ok(()) };
+            let (after, is_whole) = (v.key_before(bases.start), bases == EVERYTHING);
+            self.pass = Some(Pass { after, end: bases.end, is_whole });
+        }
         if self.suspects.is_none() {
-            if self.pass.is_none() {
-                self.pass = self.wanted.take().map(|bases| (v.key_before(bases.start), bases.end));
-            }
-            let Some((after, end)) = self.pass.clone() else { return Ok(()) };
-            let (mut listed, limit) = (v.list(&mut self.receiver, &after)?, v.key_before(end));
-            listed.retain(|(key, _)| *key < limit);
-            self.pass = listed.get(LISTED - 1).map(|(key, _)| (key.clone(), end));
-            let is_tiered = manifest.purpose == Purpose::Tiered || v.policy.is_tiered;
-            let mut found = Vec::from_iter(listed.iter().filter_map(|(key, _)| keys::parse(key)));
-            found.retain(|key| {
-                matches!(*key, Key::Object(_, name) | Key::Page(_, name)
-                    if name.epoch <= manifest.claim.epoch && !is_pending(name))
-                    && (!is_tiered || is_redundant(key, &manifest.log, &mut self.unreached))
-            });
-            self.suspects = Some(Suspects::of(found, manifest));
+            self.suspects = Some(self.list(manifest, is_pending, v)?);
         }
         let step = self.delete(v);
         if matches!(step, Err(Halt::Wait)) {
             return step;
         }
-        // After a failure the suspects are listed again, since their pages may have expired.
-        if self.suspects.take().is_some() && step.is_err() {
-            self.request(EVERYTHING);
-        }
+        self.lacks_page |= matches!(step, Err(Halt::Stall(Stall::Object(..))));
+        self.go_on(step.is_ok(), v);
         if self.pass.is_some() || self.wanted.is_some() {
             // Other partitions get their turn first.
             v.wake_in(1);
@@ -132,47 +182,121 @@ impl Sweeper {
         step
     }
 
+    fn list(
+        &mut self,
+        manifest: &RemoteManifest,
+        is_pending: impl Fn(Name) -> bool,
+        v: &mut Visit<'_, '_>,
+    ) -> Step<Suspects> {
+        let pass = self.pass.as_ref().expect("a pass has begun");
+        let (mut listed, limit) =
+            (v.list(&mut self.receiver, &pass.after)?, v.key_before(pass.end));
+        listed.retain(|(key, _)| *key < limit);
+        let are_strays = manifest.history.is_recording() && !(self.is_surveyed || self.is_purging);
+        let is_tiered = manifest.purpose == Purpose::Tiered || v.policy.is_tiered;
+        let is_careful = is_tiered && !are_strays && !self.is_purging;
+        let found = listed.iter().filter_map(|(key, bytes)| Some((Item::of(key)?, *bytes)));
+        let found = found.filter(|(item, _)| {
+            item.name.epoch <= manifest.claim.epoch
+                && !is_pending(item.name)
+                && (!is_careful || is_redundant(*item, manifest, &mut self.unreached))
+        });
+        let (items, last) = (found.collect(), listed.get(LISTED - 1).map(|(key, _)| key.clone()));
+        let mut suspects = Suspects { items, are_strays, last, ..Suspects::default() };
+        suspects.spare_manifest(manifest);
+        Ok(suspects)
+    }
+
     fn delete(&mut self, v: &mut Visit<'_, '_>) -> Step<()> {
         let (suspects, partition) = (self.suspects.as_mut().expect("keys are listed"), v.partition);
-        while let Some(&(page, start)) = suspects.unread.last() {
-            for live in self.pages.read(page, v)?.iter().filter(|object| object.end > start) {
-                suspects.objects.remove(&live.name);
+        loop {
+            if let Some((&name, &(page, start))) = suspects.unread.first_key_value() {
+                if suspects.has_within(name.base..page.end) {
+                    let listed = self.pages.read(page, v)?;
+                    suspects.spare(
+                        &[],
+                        &listed[listed.partition_point(|it| it.end <= start)..],
+                        start,
+                    );
+                }
+                suspects.unread.remove(&name);
+            } else if let Some(page) = suspects.unread_changes.last() {
+                let matters = suspects.has_within(page.offsets.clone());
+                let read =
+                    matters.then(|| read_changes(&mut self.receiver, page, v)).transpose()?;
+                suspects.spare_changes(&read.unwrap_or_default());
+                suspects.unread_changes.pop();
+            } else {
+                break;
             }
-            suspects.unread.pop();
         }
-        if suspects.objects.is_empty() && suspects.pages.is_empty() {
+        if suspects.items.is_empty() || suspects.are_strays {
             return Ok(());
         }
-        let objects = suspects.objects.iter().map(|name| keys::object(partition, *name));
-        let pages = suspects.pages.iter().map(|name| keys::page(partition, *name));
-        match v.request(&mut self.receiver, || Operation::Delete(objects.chain(pages).collect()))? {
+        let keys =
+            || Operation::Delete(suspects.items.keys().map(|it| it.key(partition)).collect());
+        match v.request(&mut self.receiver, keys)? {
             Ok(_) => Ok(()),
             failed => Err(failure(&keys::folder(partition), failed)),
+        }
+    }
+
+    /// Ends one listing. One with strays is repeated, since their write may fail.
+    fn go_on(&mut self, is_sound: bool, v: &mut Visit<'_, '_>) {
+        let Suspects { items, are_strays, last, .. } = self.suspects.take().unwrap_or_default();
+        if is_sound && are_strays && !items.is_empty() {
+            let bytes = items.values().copied().fold(0, u64::saturating_add);
+            self.strays = Some((items.into_keys().collect(), bytes));
+            return;
+        }
+        if !is_sound {
+            // The suspects are listed again, since their pages may have expired.
+            self.request(EVERYTHING);
+        }
+        let Some(pass) = self.pass.take() else { return };
+        let is_whole = pass.is_whole && is_sound;
+        self.pass = last.map(|after| Pass { after, is_whole, ..pass });
+        if self.pass.is_none() && is_whole {
+            if std::mem::take(&mut self.is_purging) {
+                v.wake_in(0);
+            }
+            (self.is_surveyed, self.lacks_page) = (true, false);
         }
     }
 }
 
 impl Suspects {
-    fn of(found: Vec<Key<'_>>, manifest: &RemoteManifest) -> Suspects {
-        let mut suspects = Suspects::default();
-        for key in found {
-            match key {
-                Key::Object(_, name) => _ = suspects.objects.insert(name),
-                Key::Page(_, name) => _ = suspects.pages.insert(name),
-                _ => {}
-            }
+    fn has_within(&self, bases: Range<Offset>) -> bool {
+        let name = Name { base: bases.start, epoch: LeaderEpoch(i32::MIN), nonce: 0 };
+        let next = self.items.range(Item { name, kind: Kind::Object }..).next();
+        next.is_some_and(|(item, _)| item.name.base < bases.end)
+    }
+
+    fn spare_manifest(&mut self, RemoteManifest { log, history, .. }: &RemoteManifest) {
+        self.spare(&log.pages, &log.objects, log.start);
+        self.spare_changes(&history.changes);
+        for page in history.pages.iter().rev() {
+            self.items.remove(&Item { name: page.name, kind: Kind::History });
+            self.unread_changes.push(page.clone());
         }
-        let bases = Vec::from_iter(suspects.objects.iter().map(|name| name.base));
-        for remote in manifest.previous.iter().map(|(remote, _)| remote).chain([&manifest.log]) {
-            remote.objects.iter().for_each(|live| _ = suspects.objects.remove(&live.name));
-            for page in &remote.pages {
-                suspects.pages.remove(&page.name);
-                let next = bases.get(bases.partition_point(|base| *base < page.name.base));
-                if next.is_some_and(|base| *base < page.end) {
-                    suspects.unread.push((*page, remote.start));
-                }
-            }
+    }
+
+    fn spare_changes(&mut self, changes: &[Change]) {
+        for Change { before, retired, .. } in changes {
+            self.spare(&retired.pages, &retired.objects, before.start);
+            retired.strays.iter().for_each(|stray| _ = self.items.remove(stray));
         }
-        suspects
+    }
+
+    /// These entries are of a state that starts at `start`.
+    fn spare(&mut self, pages: &[PageRef], objects: &[ObjectRef], start: Offset) {
+        for object in objects {
+            self.items.remove(&Item { name: object.name, kind: Kind::Object });
+        }
+        for page in pages {
+            self.items.remove(&Item { name: page.name, kind: Kind::Page });
+            let (_, earliest) = self.unread.entry(page.name).or_insert((*page, start));
+            *earliest = start.min(*earliest);
+        }
     }
 }

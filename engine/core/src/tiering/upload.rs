@@ -8,16 +8,17 @@ use crate::io::job::{Finished, Job, RunJob};
 use crate::io::packing::{Draft, Pack, Packed, Packing};
 use crate::log::{Log, Segment};
 use crate::position::Boundary;
+use crate::remote::history::Generation;
 use crate::remote::keys;
 use crate::remote::manifest::{Name, ObjectRef, RemoteLog};
 use crate::remote::object::{Built, EndState, Settings};
 use crate::remote::store::{Operation, PutMode};
 use crate::tiering::local::{SpanReader, unreadable};
 use crate::tiering::objects::read_state;
-use crate::tiering::policy;
 use crate::tiering::pool::{Charge, Receiver};
 use crate::tiering::schedule::Plan;
 use crate::tiering::visit::{Halt, Step, Visit, failure};
+use crate::tiering::{policy, revision};
 
 /// Bytes of one read and one job. A commit or a producer's job may wait behind either.
 const SPAN_BYTES: u32 = 512 << 10;
@@ -66,6 +67,8 @@ pub(super) struct Prefix {
 pub(super) struct Uploader {
     is_replacement: bool,
     is_backup: bool,
+    /// The generation that a replacement makes.
+    generation: Generation,
     stored: VecDeque<Made>,
     prefixes: VecDeque<Prefix>,
     flights: VecDeque<Flight>,
@@ -111,11 +114,26 @@ impl Uploader {
     /// Copies the whole log.
     pub(super) fn replacing(v: &Visit<'_, '_>) -> Uploader {
         let (empty, target) = (RemoteLog::starting_at(v.local_start()), policy::stable(v.log()));
-        Uploader { is_replacement: true, target, ..Uploader::extending(&empty, true, v) }
+        let generation = revision::generation(v);
+        Uploader {
+            is_replacement: true,
+            generation,
+            target,
+            ..Uploader::extending(&empty, true, v)
+        }
     }
 
     pub(super) fn is_replacement(&self) -> bool {
         self.is_replacement
+    }
+
+    pub(super) fn generation(&self) -> Generation {
+        self.generation
+    }
+
+    /// The bytes of the objects that the store has, and the manifest lacks.
+    pub(super) fn unlisted_bytes(&self) -> u64 {
+        self.stored.iter().map(|made| made.object.total_len()).sum()
     }
 
     /// A replacement keeps its first target, or that of a busy log would never be complete.

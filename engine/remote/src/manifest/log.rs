@@ -4,6 +4,9 @@ use corelog_base::id::{LeaderEpoch, Offset, Timestamp};
 
 use super::{ObjectRef, PageRef, RemoteLog};
 
+/// The length of an object's entry in a page.
+const ENTRY_BYTES: u64 = 60;
+
 /// The result of a search in a manifest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Located {
@@ -43,6 +46,21 @@ impl RemoteLog {
         self.pages.iter().map(|one| u64::from(one.objects)).sum::<u64>() + self.objects.len() as u64
     }
 
+    /// The bytes in the store. The objects of pages count with the mean length of the others' indexes
+    /// and producer states, since only their batches are summed up.
+    #[must_use]
+    pub fn stored_bytes(&self) -> u64 {
+        let inline: u64 = self.objects.iter().map(|one| u64::from(one.bytes)).sum();
+        let whole: u64 = self.objects.iter().map(ObjectRef::total_len).sum();
+        let framing = (whole - inline) / self.objects.len().max(1) as u64;
+        let entries = self.object_count() - self.objects.len() as u64;
+        let listed = self.pages.iter().map(|one| one.bytes).fold(0, u64::saturating_add);
+        let paged = self.bytes.saturating_sub(inline).min(listed);
+        let live = (u128::from(entries) * u128::from(paged) / u128::from(listed.max(1))) as u64;
+        let parts = [paged, live.saturating_mul(framing), entries.saturating_mul(ENTRY_BYTES)];
+        parts.into_iter().fold(whole, u64::saturating_add)
+    }
+
     /// The leader epoch of an offset in `start..end`.
     #[must_use]
     pub fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
@@ -68,18 +86,39 @@ impl RemoteLog {
         self.objects.push(object);
     }
 
-    /// Moves the oldest `entries` objects to a page, if there are more than that. The page must be
-    /// uploaded before the manifest.
+    /// Moves the oldest objects to pages of `entries` each, while there are more than that. The
+    /// pages must be uploaded before the manifest.
     pub fn spill(
         &mut self,
         entries: usize,
         epoch: LeaderEpoch,
+        mut nonce: impl FnMut() -> u64,
+    ) -> Vec<(PageRef, Vec<ObjectRef>)> {
+        let older = &self.objects[..self.objects.len().saturating_sub(1)];
+        let page = |all: &[ObjectRef]| Some((PageRef::of(all, epoch, nonce())?, all.to_vec()));
+        let pages = Vec::from_iter(older.chunks_exact(entries.max(1)).map_while(page));
+        self.objects.drain(..pages.len() * entries.max(1));
+        self.pages.extend(pages.iter().map(|(page, _)| *page));
+        pages
+    }
+
+    /// Puts an object in place of the first one, with the same offsets. `listed` are the live
+    /// objects of the first page, if there is one. Returns the page that replaces that.
+    pub fn replace_first(
+        &mut self,
+        object: ObjectRef,
+        listed: &[ObjectRef],
         nonce: u64,
     ) -> Option<(PageRef, Vec<ObjectRef>)> {
-        let (_, older) = self.objects.split_last()?;
-        let page = PageRef::of(older.get(..entries)?, epoch, nonce)?;
-        self.pages.push(page);
-        Some((page, self.objects.drain(..entries).collect()))
+        let (old, others) = listed.split_first()?;
+        self.bytes = self.bytes.saturating_sub(old.bytes.into()) + u64::from(object.bytes);
+        let Some(page) = self.pages.iter_mut().find(|page| page.end > old.name.base) else {
+            self.objects.iter_mut().filter(|one| *one == old).for_each(|one| *one = object);
+            return None;
+        };
+        let objects = [&[object][..], others].concat();
+        *page = PageRef::of(&objects, object.name.epoch, nonce)?;
+        Some((*page, objects))
     }
 
     /// Where an offset is; `None` outside `start..end`.

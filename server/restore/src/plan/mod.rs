@@ -1,5 +1,6 @@
 //! The decisions of a restore. No I/O.
 
+pub(crate) mod batches;
 pub(crate) mod groups;
 pub(crate) mod newcomers;
 pub(crate) mod ownership;

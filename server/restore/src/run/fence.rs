@@ -1,7 +1,5 @@
 //! Takes the store from its previous owner, whose conditional writes then fail.
 
-use std::iter::repeat;
-
 use bytes::Bytes;
 use corelog_base::id::{LeaderEpoch, TopicPartition};
 use corelog_remote::cluster::ClusterObject;
@@ -33,12 +31,12 @@ pub(super) async fn take_cluster(cx: &Context, owner: &str) -> Result<()> {
 /// since the plan, so the plan must be made again.
 pub(super) async fn take_manifests(cx: &Context, owner: &str, topics: &[Planned]) -> Result<()> {
     cx.step("taking the manifests", topics.iter().map(|topic| topic.logs.len() as u64).sum());
-    let sources = topics.iter().flat_map(|topic| Source::all(cx, topic).zip(repeat(topic)));
-    all(sources.map(|(source, topic)| take_manifest(source, topic, owner))).await.map(drop)
+    let sources = topics.iter().flat_map(|topic| Source::all(cx, topic));
+    all(sources.map(|source| take_manifest(source, owner))).await.map(drop)
 }
 
-async fn take_manifest(source: Source<'_>, topic: &Planned, owner: &str) -> Result<()> {
-    let Source { cx, partition, log, .. } = source;
+async fn take_manifest(source: Source<'_>, owner: &str) -> Result<()> {
+    let Source { cx, topic, partition, log } = source;
     let purpose = if topic.is_tiered { Purpose::Tiered } else { Purpose::Backup };
     let change = |bytes: Option<Bytes>| {
         let key = keys::manifest(partition);
@@ -49,7 +47,7 @@ async fn take_manifest(source: Source<'_>, topic: &Planned, owner: &str) -> Resu
             _ => {
                 let claim = Claim { epoch: LeaderEpoch(0), incarnation: [0; 16] };
                 let (owner, log) = Default::default();
-                RemoteManifest { owner, claim, writes: 0, purpose, log, previous: None }
+                RemoteManifest::new(owner, claim, purpose, log)
             }
         };
         (manifest.owner, manifest.purpose) = (owner.to_owned(), purpose);

@@ -142,14 +142,14 @@ impl Tiered {
             let bytes = Bytes::from(built.parts.concat());
             self.store.objects.extend(all().map(|one| (keys::object(one, name), bytes.clone())));
             log.push(built.object, &built.epochs);
-            if let Some((listed, objects)) = log.spill(page_entries, LeaderEpoch(0), 1) {
+            for (listed, objects) in log.spill(page_entries, LeaderEpoch(0), || 1) {
                 let entry = |one| (keys::page(one, listed.name), page::encode(&listed, &objects));
                 self.store.objects.extend(all().map(entry));
             }
         }
         let claim = Claim { epoch: LeaderEpoch(0), incarnation: [1; 16] };
         let (owner, purpose) = ("owner".to_owned(), Purpose::Tiered);
-        let manifest = RemoteManifest { owner, claim, writes: 1, purpose, log, previous: None };
+        let manifest = RemoteManifest::new(owner, claim, purpose, log);
         for one in all() {
             self.store.objects.insert(keys::manifest(one), manifest.encode(one));
             self.partitions().set_remote_manifest(one, manifest.clone().into());

@@ -35,8 +35,7 @@ impl Pair {
         }
         self.theirs(0).local_start = log.end;
         let (claim, purpose) = (Claim { epoch, incarnation: [1; 16] }, Purpose::Tiered);
-        let manifest =
-            RemoteManifest { owner: "us".into(), claim, writes: 1, purpose, log, previous: None };
+        let manifest = RemoteManifest::new("us".into(), claim, purpose, log);
         store.objects.insert(keys::manifest(partition), manifest.encode(partition));
         (store, all)
     }

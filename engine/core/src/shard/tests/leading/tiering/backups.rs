@@ -167,7 +167,7 @@ fn schemas_are_saved_after_each_change() {
 }
 
 #[test]
-fn the_log_wins_and_the_best_replaced_copy_stays_for_a_day() {
+fn the_log_wins_and_a_copy_that_differs_stays_for_a_day() {
     let mut node = Node::with(with_backups(), &[]);
     node.write(9);
     node.run(BACKUP_MS + 1_000);
@@ -179,10 +179,10 @@ fn the_log_wins_and_the_best_replaced_copy_stays_for_a_day() {
         node.own(store);
         node.run(BACKUP_MS + 1_000);
         node.assert_stored(0..batches as i64, epoch);
-        assert_eq!(node.manifest().previous.map(|(log, _)| log.end.0), Some(9));
+        assert_eq!(node.changes().first().map(|change| change.before.end.0), Some(9));
     }
-    node.run(DAY_MS);
-    assert_eq!((node.manifest().previous, node.orphans()), (None, 0));
+    node.run(DAY_MS + DAY_MS / 16);
+    assert_eq!((node.changes(), node.orphans()), (vec![], 0));
 }
 
 #[test]
@@ -204,37 +204,24 @@ fn a_log_that_starts_at_the_end_of_another_history_keeps_its_epochs() {
 }
 
 #[test]
-fn a_backup_and_a_tiered_log_share_their_objects() {
+fn a_switch_begins_a_generation_once_that_has_caught_up() {
     let mut node = Node::with(with_backups(), &[]);
     node.write(9);
     node.run(BACKUP_MS + 1_000);
-    node.requests.clear();
     for (configs, purpose, start) in [([ON, EVICT], Purpose::Tiered, 0), (OFF, Purpose::Backup, 8)]
     {
+        let old = node.manifest();
+        node.refused = Some(".log");
         node.configure(&configs);
         node.run(3_000);
+        assert_eq!((node.manifest().purpose, &node.manifest().log), (old.purpose, &old.log));
+        node.refused = None;
+        node.run(5_000);
         node.assert_stored(start..9, purpose);
-        assert_eq!((node.manifest().purpose, node.starts()), (purpose, (start, 8)));
+        let new = node.manifest();
+        assert_eq!((new.purpose, node.starts()), (purpose, (start, 8)));
+        assert_eq!(new.history.generation.number, old.history.generation.number + 1);
     }
-    assert_eq!(node.puts(".log"), 0);
-}
-
-#[test]
-fn a_trimmed_log_keeps_its_backup_when_it_is_tiered() {
-    let mut plan = plan();
-    plan.limits.erase_interval_ms = 1_000;
-    let mut node = Node::of_plan(plan, Some(with_backups()), &[]);
-    node.own(MemoryStore::default());
-    node.write(9);
-    node.run(BACKUP_MS + 1_000);
-    node.delete_before(1);
-    node.run(5_000);
-    assert_eq!(node.log().size(), 8 * BATCH_BYTES, "the first segment is trimmed");
-    node.requests.clear();
-    node.configure(&[ON]);
-    node.run(3_000);
-    assert_eq!((node.manifest().purpose, node.puts(".log")), (Purpose::Tiered, 0));
-    node.assert_stored(1..9, "tiered");
 }
 
 #[test]
@@ -242,8 +229,6 @@ fn a_replacement_is_not_appended_to_a_new_tiered_manifest() {
     let (mut node, manifest) = (Node::with(with_backups(), &[]), keys::manifest(own()));
     node.write(9);
     node.run(BACKUP_MS + 1_000);
-    // Tiering replaces a compacted copy.
-    node.edit_manifest(|one| one.log.compacted = one.log.end);
     node.requests.clear();
     node.is_hanging = true;
     node.configure(&[ON]);

@@ -8,6 +8,7 @@ mod retention;
 mod unmirrored;
 mod uploads;
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::*;
@@ -19,6 +20,7 @@ use crate::log::{Log, LogImage};
 use crate::metadata::record::LeaderRecovery;
 use crate::producer::Decision;
 use crate::record::{Marker, Sequence, TransactionEnd, split};
+use crate::remote::history::{Change, History};
 use crate::remote::manifest::{ObjectRef, Purpose, RemoteLog, RemoteManifest};
 use crate::remote::memory::MemoryStore;
 use crate::remote::store::{Operation, Outage, StoreError};
@@ -43,6 +45,7 @@ fn limits() -> RemoteLimits {
         page_entries: 3,
         task_interval_ms: 1_000,
         sweep_interval_ms: DAY_MS,
+        backup_keep_ms: 0,
         manifest_interval_ms: 100,
         upload_bytes: 6_000,
         ..RemoteLimits::new([1; 16])
@@ -285,11 +288,31 @@ impl Node {
         offsets
     }
 
+    /// The changes of the history that have not expired.
+    fn changes(&self) -> Vec<Change> {
+        let History { pages, changes, .. } = self.manifest().history;
+        let paged = pages.iter().flat_map(|one| {
+            one.decode(&self.store.objects[&keys::history(own(), one.name)]).expect("a page")
+        });
+        paged.chain(changes).collect()
+    }
+
+    /// The objects that the manifest does not list. It must list no others.
     fn orphans(&self) -> usize {
-        let RemoteManifest { log, previous, .. } = self.manifest();
-        let logs = previous.iter().map(|(log, _)| log).chain([&log]);
-        let listed: usize = logs.map(|log| self.objects(log).len() + log.pages.len()).sum();
-        self.store.objects.len() - listed - 1
+        let RemoteManifest { log, history, .. } = self.manifest();
+        let mut listed = BTreeSet::from([keys::manifest(own())]);
+        listed.extend(history.pages.iter().map(|one| keys::history(own(), one.name)));
+        let mut logs = vec![log];
+        for Change { before, retired, .. } in self.changes() {
+            listed.extend(retired.strays.iter().map(|stray| stray.key(own())));
+            let (pages, objects) = (retired.pages, retired.objects);
+            logs.push(RemoteLog { pages, objects, ..RemoteLog::starting_at(before.start) });
+        }
+        for log in &logs {
+            listed.extend(log.pages.iter().map(|one| keys::page(own(), one.name)));
+            listed.extend(self.objects(log).iter().map(|one| keys::object(own(), one.name)));
+        }
+        self.store.objects.len() - listed.len()
     }
 
     /// The store has these records and nothing else.
