@@ -113,10 +113,10 @@ test("trim by time, by offset and completely, after a preview", async () => {
 test.long("edit and reset a config, and pin a topic", async () => {
   const name = await filled("configured");
   const page = await open(path(name, "configs"));
-  const mistake = { fields: { Value: "soon" }, confirm: name, fails: true };
-  const refused = await act(page, "Edit retention.ms", mistake);
-  assert.match(refused.error, /retention\.ms/);
-  await act(page, "Edit retention.ms", { fields: { Value: "12h" }, confirm: name });
+  const edit = await openAction(page, "Edit retention.ms", { Value: "soon" });
+  await see(edit.getByRole("group", { name: "Problems" }), /retention\.ms/);
+  await fill(edit, { Value: "12h" });
+  await submit(edit, { confirm: name });
   assert.deepEqual(await overrides(name), { "retention.ms": "43200000" });
   await see(page.locator("tbody tr").filter({ hasText: /^retention\.ms/ }), /12\sh/, /7\sd/);
   await screenshot(page, "topics-configs", { fullPage: false });

@@ -93,6 +93,8 @@ export const paths = {
   topics: () => "/topics",
   /** @type {(name: string, tab?: string) => string} */
   topic: (name, tab) => href("/topics", { name, tab }),
+  /** @type {(topic?: string) => string} */
+  history: (topic = "") => href("/topics", { history: topic }),
   /** @type {(topic?: string, more?: Params) => string} */
   records: (topic, more) => href("/records", { topic, ...more }),
   groups: () => "/groups",

@@ -36,6 +36,7 @@ import { toast } from "./toast.js";
  *   otherwise.
  * @property {string} [confirm] The name that the user must type.
  * @property {string[] | null} [preview] A command that reads, run before the change.
+ * @property {boolean} [isPreviewCostly] The preview runs only when the form changes.
  * @property {(value: any) => View} [renderPreview]
  * @property {(value: any, outcome: Outcome) => View} [renderResult] Keeps the dialog open.
  * @property {string | ((outcome: Outcome) => string)} [done] The message after a success.
@@ -77,16 +78,16 @@ export function Action(props) {
  * Runs the preview once the user pauses. Until then the query is loading.
  * @param {string[] | null} args
  * @param {string | undefined} input
- * @param {boolean} isIdle The preview follows the cluster until the change starts.
+ * @param {boolean} follows Whether the preview follows the cluster.
  */
-function usePreview(args, input, isIdle) {
+function usePreview(args, input, follows) {
   const key = JSON.stringify([args, input]);
   const [settled, setSettled] = useState(key);
   useEffect(() => {
     const timer = setTimeout(() => setSettled(key), TYPING_PAUSE_MS);
     return () => clearTimeout(timer);
   }, [key]);
-  const refreshMs = isIdle ? PREVIEW_REFRESH_MS : undefined;
+  const refreshMs = follows ? PREVIEW_REFRESH_MS : undefined;
   const query = useCommand(settled === key ? args : null, { input, refreshMs });
   return settled === key ? query : { ...query, isLoading: args !== null };
 }
@@ -104,7 +105,8 @@ function ActionDialog(props) {
   const [typed, setTyped] = useState("");
   // The page's data, and so the arguments, may change under a command that has started.
   const [started, setStarted] = useState(props);
-  const previewed = usePreview(outcome ? null : (preview ?? null), input, isIdle);
+  const follows = isIdle && !props.isPreviewCostly;
+  const previewed = usePreview(outcome ? null : (preview ?? null), input, follows);
   const hasConfirm = typeof confirm === "string";
   const isConfirmed = !hasConfirm || typed === confirm || typed === visible(confirm);
   const isPreviewed = !preview || (previewed.data !== undefined && !previewed.error);

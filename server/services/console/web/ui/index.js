@@ -1,6 +1,7 @@
 // The shared components, for the pages.
 
 export { Action } from "./action.js";
+export { AmountField } from "./amount.js";
 export { Button, CopyButton } from "./button.js";
 export { Chart, Sparkline } from "./chart.js";
 export { Code, CommandLine, Highlight, Json } from "./code.js";

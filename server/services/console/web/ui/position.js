@@ -15,9 +15,29 @@ export const NO_POSITION = { offset: "", time: "", partition: "" };
 export function positionWord({ position, offset, time, partition }) {
   if (!/^\d*$/.test(partition)) return null;
   if (position === "offset") return /^\d+$/.test(offset) ? offset : null;
-  if (position !== "time") return position;
+  return position === "time" ? timeWord(time) : position;
+}
+
+/**
+ * Null while the field is empty or wrong.
+ * @param {string} time The value of a `TimeField`.
+ */
+export function timeWord(time) {
   const date = new Date(time);
   return date.getTime() >= 0 ? date.toISOString() : null;
+}
+
+/** @param {{value: string, onChange: (value: string) => void}} props */
+export function TimeField(props) {
+  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+  return html`<${TextField}
+    label="Time"
+    type="datetime-local"
+    step="any"
+    hint="In your time zone, ${zone}"
+    required
+    ...${props}
+  />`;
 }
 
 /**
@@ -27,20 +47,11 @@ export function positionWord({ position, offset, time, partition }) {
  */
 export function PositionFields({ label, options, form, children }) {
   const { position } = form.values;
-  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   return html`<div class="fields">
     <${SelectField} label=${label} options=${options} ...${form.field("position")} />
     ${position === "offset" &&
     html`<${NumberField} label="Offset" min=${0} required ...${form.field("offset")} />`}
-    ${position === "time" &&
-    html`<${TextField}
-      label="Time"
-      type="datetime-local"
-      step="any"
-      hint="In your time zone, ${zone}"
-      required
-      ...${form.field("time")}
-    />`}
+    ${position === "time" && html`<${TimeField} ...${form.field("time")} />`}
     ${children}
     <${NumberField} label="Partition" min=${0} placeholder="All" ...${form.field("partition")} />
   </div>`;

@@ -27,7 +27,7 @@ const POSITIONS = [
 ];
 
 /** @param {Move} move */
-function effect({ before, after }) {
+export function effect({ before, after }) {
   if (before === null) return MISSING;
   if (after === before) return "No change";
   const change = sum([after, -before]);

@@ -9,6 +9,7 @@ import { Button, Empty, Loaded, Page, Stat, Stats, Tabs, useTab } from "../../ui
 import { DeleteGroup, ResetOffsets } from "./actions.js";
 import { age, GroupState, lagGaps } from "./columns.js";
 import { Queues, Redrive } from "./queues.js";
+import { RestoreGroup } from "./restore.js";
 import { Lag, Members, Rebalances, Tasks } from "./tables.js";
 
 /** @typedef {import("./types.js").Group} Group */
@@ -81,8 +82,9 @@ export function GroupPage({ name }) {
   const group = query.data;
   const isShare = group?.type === "share";
   const title = name || "(empty)";
+  const restore = html`<${RestoreGroup} key="restore" name=${name} exists=${Boolean(group)} />`;
   if (query.error?.kind === "no_group") {
-    return html`<${Page} title=${title} crumbs=${CRUMBS}>
+    return html`<${Page} title=${title} crumbs=${CRUMBS} actions=${restore}>
       <${Empty} icon="groups" title="There is no such group">
         <${Button} href=${paths.groups()}>Show all groups<//>
       <//>
@@ -97,6 +99,7 @@ export function GroupPage({ name }) {
     html`
       ${isShare && html`<${Redrive} group=${group} />`}
       <${ResetOffsets} group=${group} />
+      ${restore}
       <${DeleteGroup} group=${group} />
     `}
   >

@@ -6,6 +6,7 @@ import { html } from "../../lib/html.js";
 import { Gaps, LoadingDetails } from "../../ui/gaps.js";
 import { Empty, Loaded, Page, Table } from "../../ui/index.js";
 import { GROUP_COLUMNS } from "./columns.js";
+import { RestoreGroup } from "./restore.js";
 
 /** @typedef {import("./columns.js").Listed} Listed */
 
@@ -15,7 +16,8 @@ export function GroupList() {
   const empty = html`<${Empty} icon="groups" title="No groups">
     A group appears when a consumer joins it or commits an offset, if you may describe the group.
   <//>`;
-  return html`<${Page} title="Groups" subtitle=${list.data && plural(list.data.length, "group")}>
+  const subtitle = list.data && plural(list.data.length, "group");
+  return html`<${Page} title="Groups" subtitle=${subtitle} actions=${html`<${RestoreGroup} />`}>
     <${Loaded} query=${list} what="the groups">
       ${(/** @type {Listed[]} */ rows) => html`
         <${Gaps} query=${details} />

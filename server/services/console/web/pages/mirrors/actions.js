@@ -2,7 +2,15 @@
 
 import { flag, plural } from "../../lib/format.js";
 import { html, useState } from "../../lib/html.js";
-import { Action, CheckboxField, Notice, Table, TextField, useForm } from "../../ui/index.js";
+import {
+  Action,
+  AmountField,
+  CheckboxField,
+  Notice,
+  Table,
+  TextField,
+  useForm,
+} from "../../ui/index.js";
 import { LAG_COLUMNS, mirrored, Problems, seconds } from "./model.js";
 
 /** @typedef {import("./model.js").Mirror} Mirror */
@@ -94,7 +102,12 @@ export function Promote({ mirror: { name, state } }) {
       "Stop the source's producers and consumers first."}
     </p>
     <${TextField} label="Topics" mono hint=${TOPICS_HINT} ...${field("topics")} />
-    <${TextField} label="Give up after" placeholder="60s" ...${field("wait")} />
+    <${AmountField}
+      label="Give up after"
+      unit="milliseconds"
+      placeholder="60s"
+      ...${field("wait")}
+    />
     <${CheckboxField}
       label="Ignore groups"
       hint="Go on although groups still run at the source, or their offsets cannot be synced."

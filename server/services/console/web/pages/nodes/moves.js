@@ -3,7 +3,7 @@
 import { bytes, flag, integer, plural } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
 import { paths } from "../../lib/router.js";
-import { Action, Card, Name, Notice, Table, TextField, useForm } from "../../ui/index.js";
+import { Action, AmountField, Card, Name, Notice, Table, useForm } from "../../ui/index.js";
 
 /** @typedef {import("./status.js").Move} Move */
 /** @typedef {import("./status.js").Status} Status */
@@ -98,8 +98,9 @@ export function BalanceAction() {
     onOpen=${form.reset}
   >
     <p>Spreads load, bytes and replicas evenly over brokers and racks. Clients keep working.</p>
-    <${TextField}
+    <${AmountField}
       label="Throttle"
+      unit="bytes"
       placeholder="No limit"
       hint="The most bytes a second that each broker copies, such as 50MiB."
       ...${form.field("throttle")}

@@ -3,8 +3,10 @@
 import { useCommand } from "../../lib/api.js";
 import { byteRate, MISSING } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
+import { withUnit } from "../../ui/amount.js";
 import {
   Action,
+  AmountField,
   Badge,
   CheckboxField,
   Empty,
@@ -32,10 +34,13 @@ const SCOPES = [
 ];
 const IP_KEY = "connection_creation_rate";
 const SIZE = "Bytes a second, such as 10MiB.";
-/** @type {Record<string, {label: string, hint: string, show: (value: number) => string}>} */
+/**
+ * @type {Record<string, {label: string, hint: string, unit?: "bytes",
+ *   show: (value: number) => string}>}
+ */
 const KEYS = {
-  producer_byte_rate: { label: "Produce rate", hint: SIZE, show: byteRate },
-  consumer_byte_rate: { label: "Consume rate", hint: SIZE, show: byteRate },
+  producer_byte_rate: { label: "Produce rate", hint: SIZE, unit: "bytes", show: byteRate },
+  consumer_byte_rate: { label: "Consume rate", hint: SIZE, unit: "bytes", show: byteRate },
   request_percentage: {
     label: "Request time",
     hint: "Percent of one core.",
@@ -138,8 +143,10 @@ function SetQuotas() {
     />
   </div>`;
   /** @param {string} key */
-  const limit = (key) =>
-    html`<${TextField} label=${KEYS[key].label} hint=${KEYS[key].hint} ...${text(key)} />`;
+  const limit = (key) => {
+    const { label, hint, unit } = KEYS[key];
+    return html`<${AmountField} ...${{ label, hint, unit }} ...${text(key)} />`;
+  };
   return html`<${Action}
     label="Set quotas"
     icon="plus"
@@ -157,9 +164,9 @@ function SetQuotas() {
 
 /** @param {{quota: Quota}} props */
 function ChangeQuota({ quota: { entity, key, value } }) {
-  const form = useForm({ limit: String(value) });
+  const { label, hint, unit } = KEYS[key] ?? { label: key };
+  const form = useForm({ limit: withUnit(String(value), unit) });
   const { limit } = form.values;
-  const { label, hint } = KEYS[key] ?? { label: key };
   return html`<${Action}
     label="Change quota"
     icon="edit"
@@ -169,7 +176,7 @@ function ChangeQuota({ quota: { entity, key, value } }) {
     done="Changed ${key}"
     onOpen=${form.reset}
   >
-    <${TextField} label=${label} hint=${hint} ...${form.field("limit")} />
+    <${AmountField} ...${{ label, hint, unit }} ...${form.field("limit")} />
   <//>`;
 }
 

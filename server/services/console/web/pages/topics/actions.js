@@ -1,15 +1,27 @@
-// The changes of a whole topic: more partitions, other replicas, other cores, and its deletion.
+// The changes of a whole topic: more partitions, other replicas, other cores, its protection and
+// its deletion.
 
 import { flag, percent, plural } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
 import { navigate, paths } from "../../lib/router.js";
-import { Action, Facts, Notice, NumberField, TextField, useForm } from "../../ui/index.js";
+import {
+  Action,
+  AmountField,
+  Facts,
+  Notice,
+  NumberField,
+  TextField,
+  useForm,
+} from "../../ui/index.js";
+import { renderLoss } from "./loss.js";
 import { extent } from "./tiers.js";
 
 /** @typedef {import("./types.js").Topic} Topic */
 
 /** The topic of the schema registry. */
 export const SCHEMAS = "_schemas";
+/** The name of the mirror that an unfinished restore gives its topic. */
+export const RESTORE = "corelog.restore";
 
 /** @param {{topic: Topic}} props */
 export function Grow({ topic: { name, partitions } }) {
@@ -61,8 +73,9 @@ export function Replicate({ topic: { name, partitions } }) {
         required
         ...${field("factor")}
       />
-      <${TextField}
+      <${AmountField}
         label="Throttle"
+        unit="bytes"
         placeholder="None"
         hint="Bytes per second and node, such as 50MiB"
         ...${field("throttle")}
@@ -111,6 +124,21 @@ export function Pin({ name, current = "", activity }) {
   <//>`;
 }
 
+/** @param {{name: string, isOn: boolean}} props */
+export function Protect({ name, isOn }) {
+  return html`<${Action}
+    label=${isOn ? "Lift protection" : "Protect"}
+    icon="lock"
+    args=${["topic", "alter", `--config=deletion.protection=${!isOn}`, "--", name]}
+    done=${isOn ? `Lifted the protection of ${name}` : `Protected ${name}`}
+  >
+    <p>
+      ${"While a topic is protected, no client can delete it, trim it or shorten its retention. " +
+      "Its present retention goes on."}
+    </p>
+  <//>`;
+}
+
 /** @param {{name: string, topic?: Topic, mirror?: string}} props */
 export function DeleteTopic({ name, topic, mirror }) {
   const size = extent(topic);
@@ -121,16 +149,18 @@ export function DeleteTopic({ name, topic, mirror }) {
     icon="trash"
     kind="danger"
     args=${["topic", "delete", ...flag("yes", name === SCHEMAS), "--", name]}
+    preview=${["topic", "delete", "--dry-run", "--", name]}
+    renderPreview=${renderLoss}
     confirm=${name}
     done="Deleted topic ${name}"
     onDone=${() => navigate(paths.topics())}
   >
-    <p>The topic, all its records${size} and its groups' offsets are deleted for good.</p>
+    <p>The topic, all its records${size} and its groups' offsets are deleted.</p>
     ${name === SCHEMAS &&
     html`<${Notice} tone="warn" title="All schemas of the registry are deleted with it">
       ${"Records that were written with them can no longer be decoded. Save the schemas first, " +
       "with corelog schema export."}
     <//>`}
-    ${mirror && html`<p>The mirror ${mirror} will copy the topic again.</p>`}
+    ${mirror && mirror !== RESTORE && html`<p>The mirror ${mirror} will copy the topic again.</p>`}
   <//>`;
 }

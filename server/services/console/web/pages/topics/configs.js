@@ -2,15 +2,31 @@
 
 import { bytes, duration } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
-import { Action, ConfigTable, Facts, Loaded, Notice, TextField, useForm } from "../../ui/index.js";
+import { missingUnit, withUnit } from "../../ui/amount.js";
+import {
+  Action,
+  AmountField,
+  ConfigTable,
+  Facts,
+  Loaded,
+  Notice,
+  useForm,
+} from "../../ui/index.js";
+import { renderLoss } from "./loss.js";
 
 /** @typedef {import("./types.js").Config} Config */
 
 const UNIT_HINTS = { milliseconds: "Such as 30s, 12h or 7d. ", bytes: "Such as 512KiB or 1GiB. " };
 // A new value of these can delete records.
-const DELETING = ["retention.ms", "retention.bytes", "cleanup.policy"];
+const DELETING = [
+  "retention.ms",
+  "retention.bytes",
+  "cleanup.policy",
+  "delete.retention.ms",
+  "min.compaction.lag.ms",
+];
 const UNTIERING = "Turning tiering off deletes the records that are only in the object store.";
-const WARNING = "Records that the new setting does not keep are deleted for good.";
+const WARNING = "Records that the new setting does not keep are deleted.";
 
 /**
  * @param {import("./types.js").Configs} configs
@@ -51,24 +67,38 @@ function warningOf({ name, value }, size) {
   return DELETING.includes(name) && `${WARNING} The setting covers all records${size}.`;
 }
 
+/**
+ * The props of an action that alters a topic. One with a warning has a dry run first.
+ * @param {string} topic
+ * @param {string | null} change Null while the form is incomplete.
+ * @param {string | false} warning
+ */
+function altering(topic, change, warning) {
+  /** @param {string[]} more */
+  const command = (...more) => (change ? ["topic", "alter", change, ...more, "--", topic] : null);
+  const asking = { preview: command("--dry-run"), renderPreview: renderLoss, confirm: topic };
+  return { args: command(), ...(warning && asking) };
+}
+
 /** @param {{topic: string, config: Config, warning: string | false}} props */
 function Edit({ topic, config, warning }) {
   const { name, unit, allowed } = config;
-  const { values, field, reset } = useForm({ value: config.value ?? "" });
+  const { values, field, reset } = useForm({ value: withUnit(config.value ?? "", unit) });
+  const change = missingUnit(values.value, unit) ? null : `--config=${name}=${values.value}`;
   return html`<${Action}
     label="Edit ${name}"
     submit="Save"
     icon="edit"
     small
     iconOnly
-    args=${["topic", "alter", `--config=${name}=${values.value}`, "--", topic]}
-    confirm=${warning ? topic : undefined}
+    ...${altering(topic, change, warning)}
     done="Changed ${name}"
     onOpen=${reset}
   >
     ${config.documentation && html`<p>${meaning(config)}</p>`}
-    <${TextField}
+    <${AmountField}
       label="Value"
+      unit=${unit}
       mono
       hint="${unit ? UNIT_HINTS[unit] : ""}${allowed ? `Allowed: ${allowed}.` : ""}"
       ...${field("value")}
@@ -87,8 +117,7 @@ function Reset({ topic, config, warning }) {
     icon="refresh"
     small
     iconOnly
-    args=${["topic", "alter", `--unset=${config.name}`, "--", topic]}
-    confirm=${warning ? topic : undefined}
+    ...${altering(topic, `--unset=${config.name}`, warning)}
     done="Reset ${config.name}"
   >
     <p>The topic follows the brokers' setting again.</p>

@@ -3,8 +3,10 @@
 import { flag } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
 import { navigate, paths } from "../../lib/router.js";
+import { missingUnit, unitOf } from "../../ui/amount.js";
 import {
   Action,
+  AmountField,
   NumberField,
   PairsField,
   SelectField,
@@ -22,6 +24,7 @@ const POLICIES = [
 const COMMON_CONFIGS = [
   "compression.type",
   "delete.retention.ms",
+  "deletion.protection",
   "local.retention.bytes",
   "local.retention.ms",
   "max.message.bytes",
@@ -44,14 +47,24 @@ const BLANK = {
 };
 
 /** @param {string} name */
-function problemOf(name) {
+export function nameProblem(name) {
   if (/[^\w.-]/.test(name)) return "Use only letters, digits, dots, underscores and hyphens.";
   return name.length > MAX_NAME_LENGTH ? `Use at most ${MAX_NAME_LENGTH} characters.` : "";
 }
 
+/** @param {typeof BLANK.configs} configs */
+function unitProblem(configs) {
+  const problems = configs.map(({ key, value }) => {
+    const problem = missingUnit(value, unitOf(key.trim()));
+    return problem && `${key.trim()}: ${problem}`;
+  });
+  return problems.find(Boolean);
+}
+
 /** @param {typeof BLANK} values */
 function command({ name, partitions, replicas, policy, retention, configs }) {
-  if (!name || problemOf(name)) return null;
+  if (!name || nameProblem(name)) return null;
+  if (missingUnit(retention, "milliseconds") || unitProblem(configs)) return null;
   const settings = [
     policy && `cleanup.policy=${policy}`,
     retention && `retention.ms=${retention}`,
@@ -63,6 +76,7 @@ function command({ name, partitions, replicas, policy, retention, configs }) {
 
 export function CreateTopic() {
   const { values, field, reset } = useForm(BLANK);
+  const [problem, unitless] = [nameProblem(values.name), unitProblem(values.configs)];
   const optional = { placeholder: "Broker's default" };
   return html`<${Action}
     label="Create topic"
@@ -73,15 +87,16 @@ export function CreateTopic() {
     onOpen=${reset}
     onDone=${() => navigate(paths.topic(values.name))}
   >
-    <${TextField} label="Name" mono required error=${problemOf(values.name)} ...${field("name")} />
+    <${TextField} label="Name" mono required error=${problem} ...${field("name")} />
     <div class="fields">
       <${NumberField} label="Partitions" min=${1} ...${optional} ...${field("partitions")} />
       <${NumberField} label="Replication factor" min=${1} ...${optional} ...${field("replicas")} />
     </div>
     <div class="fields">
       <${SelectField} label="Cleanup policy" options=${POLICIES} ...${field("policy")} />
-      <${TextField}
+      <${AmountField}
         label="Retention"
+        unit="milliseconds"
         hint="Such as 12h or 7d; -1 for no limit"
         ...${optional}
         ...${field("retention")}
@@ -92,6 +107,7 @@ export function CreateTopic() {
       keyLabel="Config"
       addLabel="Add config"
       suggestions=${COMMON_CONFIGS}
+      hint=${unitless && html`<span class="tone-bad">${unitless}</span>`}
       ...${field("configs")}
     />
   <//>`;

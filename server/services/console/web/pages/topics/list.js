@@ -5,8 +5,9 @@ import { byteRate, bytes, plural, sum } from "../../lib/format.js";
 import { html, useMemo } from "../../lib/html.js";
 import { paths, useParam } from "../../lib/router.js";
 import { Gaps, LoadingDetails } from "../../ui/gaps.js";
-import { Badge, CheckboxField, Empty, Loaded, Name, Page, Table } from "../../ui/index.js";
+import { Badge, Button, CheckboxField, Empty, Loaded, Name, Page, Table } from "../../ui/index.js";
 import { withRemote } from "../../ui/remote.js";
+import { RESTORE } from "./actions.js";
 import { CreateTopic } from "./create.js";
 import { Health } from "./health.js";
 
@@ -43,7 +44,10 @@ const COLUMNS = [
       <${Name} text=${row.name} href=${paths.topic(row.name)} />
       ${isInternal(row) && html`<${Badge}>internal<//>`}
       ${row.remote?.tiered && html`<${Badge}>tiered<//>`}
-      ${row.mirror && html`<${Badge} tone="info" title="By ${row.mirror}">mirrored<//>`}
+      ${row.mirror === RESTORE && html`<${Badge} tone="warn">being restored<//>`}
+      ${row.mirror &&
+      row.mirror !== RESTORE &&
+      html`<${Badge} tone="info" title="By ${row.mirror}">mirrored<//>`}
     </span>`,
   },
   { key: "partitions", label: "Partitions", numeric: true },
@@ -95,8 +99,11 @@ export function TopicList() {
   const empty = html`<${Empty} icon="topics" title="No topics">
     There is no topic yet, or none that you may describe.
   <//>`;
-  const create = html`<${CreateTopic} />`;
-  return html`<${Page} title="Topics" subtitle=${list.data && totals(rows)} actions=${create}>
+  const actions = html`
+    <${Button} icon="clock" href=${paths.history()}>History<//>
+    <${CreateTopic} />
+  `;
+  return html`<${Page} title="Topics" subtitle=${list.data && totals(rows)} actions=${actions}>
     <${Loaded} query=${list} what="the topics">
       ${() => html`
         ${rows.length > 0 && html`<${Gaps} query=${details} />`}

@@ -8,7 +8,7 @@ import { href, paths } from "../../lib/router.js";
 import { Badge, Button, Empty, Loaded, Page, Stat, Stats, Tabs, useTab } from "../../ui/index.js";
 import { RemoteStat } from "../../ui/remote.js";
 import { Acls } from "./acls.js";
-import { DeleteTopic, Grow, Pin, Replicate, SCHEMAS } from "./actions.js";
+import { DeleteTopic, Grow, Pin, Protect, Replicate, RESTORE, SCHEMAS } from "./actions.js";
 import { Configs, valueOf } from "./configs.js";
 import { Consumers } from "./consumers.js";
 import { Health } from "./health.js";
@@ -62,6 +62,11 @@ function Figures({ topic, activity }) {
   <//>`;
 }
 
+/** @param {import("./types.js").Configs} configs */
+function isProtected(configs) {
+  return valueOf(configs, "deletion.protection") === "true";
+}
+
 /** @param {{topic: Topic, configs: import("./types.js").Configs}} props */
 function Badges({ topic, configs }) {
   const led = topic.partitions.filter(({ leader }) => leader !== null);
@@ -75,7 +80,10 @@ function Badges({ topic, configs }) {
     ${topic.name === SCHEMAS && html`<${Badge} tone="info" icon="schemas">Holds all schemas<//>`}
     ${valueOf(configs, "cleanup.policy")?.includes("compact") && html`<${Badge}>compacted<//>`}
     ${topic.remote?.tiered && html`<${Badge}>tiered<//>`}
+    ${isProtected(configs) && html`<${Badge} tone="info" icon="lock">Protected<//>`}
+    ${mirror === RESTORE && html`<${Badge} tone="warn">Being restored<//>`}
     ${mirror &&
+    mirror !== RESTORE &&
     html`<a href=${paths.mirrors(mirror)} title="Read-only until it is promoted">
       <${Badge} tone="info" icon="mirrors">Mirrored by ${mirror}<//>
     </a>`}
@@ -88,6 +96,7 @@ function Missing({ name }) {
   return html`<${Page} title=${name} crumbs=${CRUMBS}>
     <${Empty} icon="topics" title="There is no such topic">
       <${Button} href=${paths.topics()}>Show all topics<//>
+      <${Button} icon="clock" href=${paths.history(name)}>Look in the history<//>
     <//>
   <//>`;
 }
@@ -111,7 +120,9 @@ export function TopicPage({ name }) {
   const actions = html`
     <${Button} kind="primary" icon="records" href=${paths.records(name)}>Records<//>
     <${Button} icon="schemas" href=${href(paths.schemas(), { q: `${name}-` })}>Schemas<//>
-    <${Trim} name=${name} hasRemote=${Boolean(topic?.remote)} configs=${configs} />
+    ${topic?.remote && html`<${Button} icon="clock" href=${paths.history(name)}>History<//>`}
+    ${configs.data && html`<${Protect} name=${name} isOn=${isProtected(configs)} />`}
+    <${Trim} name=${name} isTiered=${Boolean(topic?.remote?.tiered)} configs=${configs} />
     <${DeleteTopic} name=${name} topic=${topic} mirror=${valueOf(configs, "mirror.name")} />
   `;
   const badges = topic && html`<${Badges} topic=${topic} configs=${configs} />`;

@@ -5,6 +5,7 @@ import { html } from "../../lib/html.js";
 import { Action, Table, useForm } from "../../ui/index.js";
 import { NO_POSITION, PositionFields, positionWord } from "../../ui/position.js";
 import { valueOf } from "./configs.js";
+import { renderLoss } from "./loss.js";
 
 /** @typedef {import("./types.js").Int} Int */
 /** @typedef {{partition: number, earliest: Int, deleted: Int, kept: Int}} Deletion */
@@ -22,12 +23,13 @@ const COLUMNS = [
   { key: "earliest", label: "New earliest offset", numeric: true },
 ];
 
-/** @param {{partitions: Deletion[]}} preview */
-function renderPreview({ partitions }) {
+/** @param {{partitions: Deletion[], loss: import("./loss.js").Loss}} preview */
+function renderPreview({ partitions, loss }) {
   const deleted = plural(sum(partitions.map((row) => row.deleted)), "offset");
   return html`
     <p>Deletes ${deleted} and keeps ${integer(sum(partitions.map((row) => row.kept)))}.</p>
     <p class="hint">Transaction markers and compaction leave fewer records than offsets.</p>
+    ${Number(loss.records) > 0 && renderLoss({ loss })}
     <${Table} label="Preview" rows=${partitions} columns=${COLUMNS} pageSize=${6} />
   `;
 }
@@ -43,8 +45,8 @@ function refusal(configs) {
   return "A compacted topic cannot be trimmed: it keeps the last record of each key.";
 }
 
-/** @param {{name: string, hasRemote: boolean, configs: import("./types.js").Configs}} props */
-export function Trim({ name, hasRemote, configs }) {
+/** @param {{name: string, isTiered: boolean, configs: import("./types.js").Configs}} props */
+export function Trim({ name, isTiered, configs }) {
   const form = useForm({ ...NO_POSITION, position: "time" });
   const before = positionWord(form.values);
   const flags = [...flag("before", before), ...flag("partition", form.values.partition)];
@@ -65,8 +67,8 @@ export function Trim({ name, hasRemote, configs }) {
     done="Trimmed ${name}"
     onOpen=${form.reset}
   >
-    <p>The oldest records are deleted for good. The other records keep their offsets.</p>
-    ${hasRemote && html`<p>They are deleted from the object store too.</p>`}
+    <p>The oldest records are deleted. The other records keep their offsets.</p>
+    ${isTiered && html`<p>They are deleted from the object store too.</p>`}
     <${PositionFields} label="Delete" options=${POSITIONS} form=${form} />
   <//>`;
 }
