@@ -19,6 +19,7 @@ CASES = (
     "config set topic t retention.ms=86400000",
     "config set topic t --unset=retention.ms",
     "config set group queue share.auto.offset.reset=latest",
+    "topic alter t --config=retention.ms=86400000",
     "quota set --user=alice producer_byte_rate=1000000",
     "quota remove --user=alice producer_byte_rate",
     "connect create --cluster=main --file=- new",
@@ -27,6 +28,7 @@ CASES = (
     "group redrive queue",
     "group reset queue --topic=queue --to=earliest",
     "topic delete-records t --partition=0 --before=1",
+    "topic delete doomed",
     "cluster drain 2",
     "cluster undrain 2",
     "cluster drain 2",
@@ -95,6 +97,7 @@ def prepare(node):
     fill(node, new_queue(node, "queue"), ["job"])
     reject(node, "queue", 1)
     fill(node, "t", ["a", "b"], "--partition=0")
+    node.cli("topic", "create", "doomed")
 
 
 def compare(console, cases, observe):

@@ -40,7 +40,7 @@ def follow(node, source):
 
 def fill_source(node):
     """Records of three registries, with a log start above 0 and gaps."""
-    create_topic(node)
+    create_topic(node, "--config", "deletion.protection=false")
     store(node, [("gone", record(id=1))])
     admin = AdminClient(node.kafka_config())
     for deletion in admin.delete_records([TopicPartition("_schemas", 0, 1)]).values():

@@ -230,6 +230,7 @@ def create_topic(node, *flags, partitions="1"):
 
 
 def delete_topic(node):
+    node.cli("topic", "alter", "_schemas", "--config", "deletion.protection=false")
     admin = AdminClient(node.kafka_config())
     admin.delete_topics(["_schemas"])["_schemas"].result(30)
 

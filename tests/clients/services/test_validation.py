@@ -52,6 +52,12 @@ def create_schemas(node, replicas=None):
     create(node, SCHEMAS, {"cleanup.policy": "compact", "min.insync.replicas": "1"}, replicas)
 
 
+def delete_schemas(node):
+    node.cli("topic", "alter", SCHEMAS, "--config", "deletion.protection=false")
+    admin = AdminClient(node.kafka_config() | {"log_level": 0})
+    admin.delete_topics([SCHEMAS])[SCHEMAS].result(WAIT_S)
+
+
 def connect(node, user="admin"):
     connection = Connection(("127.0.0.1", node.ports["client"]))
     if node.is_secured:
@@ -309,8 +315,7 @@ def follow_schemas(first, second, third):
     eventually(lambda: verdict(events, "events", 11), 0, "a schema at the new leader")
     first.start()
 
-    admin = AdminClient(third.kafka_config())
-    admin.delete_topics([SCHEMAS])[SCHEMAS].result(WAIT_S)
+    delete_schemas(third)
     eventually(lambda: verdict(events, "events", 1), INVALID_RECORD, "a schema of a deleted topic")
     create_schemas(first, [[1]])
     register(connect(first), "events-value", 12)
@@ -345,8 +350,7 @@ def lose_schemas(first, second, third):
 
 def cut_off(first, second, third):
     """A leader of `_schemas` that hears from nobody may have been replaced. Ends the cluster."""
-    admin = AdminClient(first.kafka_config() | {"log_level": 0})
-    admin.delete_topics([SCHEMAS])[SCHEMAS].result(WAIT_S)
+    delete_schemas(first)
     create_schemas(first, [[1, 2]])
     events = connect(first)
     register(events, "events-value", 14)
