@@ -15,6 +15,8 @@ pub(crate) enum Error {
     Transient(String),
     /// The operator must act; the text says how.
     Final(String),
+    /// The same, but the store lacks what the order needs, so a repeated order would fail too.
+    Refused(String),
 }
 
 impl From<nonblocking::Error> for Error {

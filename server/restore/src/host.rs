@@ -45,6 +45,10 @@ pub struct Node {
     pub keep_ms: u64,
     /// Its `offsets.topic.replication.factor`.
     pub internal_replicas: u16,
+    /// The limit of the objects that all its restores hold in memory.
+    pub memory_bytes: u32,
+    /// The size of the largest request that it takes.
+    pub request_bytes: u32,
     /// Its authorizer's settings.
     pub policy: Option<Arc<Policy>>,
 }

@@ -11,7 +11,7 @@ use tokio::sync::{Semaphore, watch};
 use crate::host::{Host, Operator};
 use crate::order::{Lane, Order};
 use crate::report::{Answer, Progress};
-use crate::run::{self, MEMORY_BYTES, encode};
+use crate::run::{self, encode};
 
 const ORDER_BYTES: usize = 64 << 10;
 /// The commands that a job remembers. A forgotten one starts the next job.
@@ -45,7 +45,7 @@ impl Jobs {
     /// No thread runs before the first order.
     #[must_use]
     pub fn new(host: Arc<dyn Host>) -> Jobs {
-        let memory = Arc::new(Semaphore::new(MEMORY_BYTES as usize));
+        let memory = Arc::new(Semaphore::new(host.node().memory_bytes as usize));
         Jobs { host, memory, recent: Mutex::default() }
     }
 

@@ -1,6 +1,5 @@
 //! The decisions of a restore. No I/O.
 
-pub(crate) mod batches;
 pub(crate) mod groups;
 pub(crate) mod newcomers;
 pub(crate) mod ownership;

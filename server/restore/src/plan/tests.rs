@@ -8,9 +8,7 @@ use corelog_base::id::{
     TopicPartition,
 };
 use corelog_base::record::batch::stamp;
-use corelog_base::record::{
-    BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd, split,
-};
+use corelog_base::record::{BatchBuilder, Codec, Marker, NewRecord, Sequence, TransactionEnd};
 use corelog_coordinator::group::record::{self as group, Committed, OffsetKey};
 use corelog_coordinator::share::ShareKey;
 use corelog_coordinator::share::state::record::{self as share, Progress};
@@ -25,9 +23,7 @@ use corelog_metadata::tiered::grace::{GRACE_MS, Grace};
 use corelog_metadata::tiered::{OWNER, RESTORING};
 use corelog_remote::cluster::{ClusterObject, Revision, TopicObject};
 use corelog_remote::manifest::{Claim, Name, ObjectRef, Purpose, RemoteLog, RemoteManifest};
-use corelog_remote::object::Outcome;
 
-use super::batches::{markers, next_run};
 use super::groups::{Positions, Replay};
 use super::newcomers::Newcomers;
 use super::ownership::{Stage, last_seen_ms, must_take, stage};
@@ -86,8 +82,9 @@ fn commit(offset: i64) -> Committed {
 fn marker(offset: i64, end: TransactionEnd) -> Bytes {
     let (producer, epoch) = (ProducerId(1), ProducerEpoch(0));
     let marker = Marker { end, coordinator_epoch: 0 };
-    let open = [Outcome { producer, epoch, first: Offset::ZERO, marker }];
-    markers(&open, Offset(offset)..Offset(offset + 1), Timestamp(1))
+    let mut bytes = marker.batch(producer, epoch, Timestamp(1)).1.to_vec();
+    stamp(&mut bytes, Offset(offset), LeaderEpoch(-1));
+    bytes.into()
 }
 
 #[test]
@@ -536,24 +533,6 @@ fn all_groups_that_start_over_are_listed_up_to_a_bound() {
         let listed = &report.restarted_groups;
         assert_eq!((listed.names.len(), listed.omitted), (count - omitted, omitted));
         assert!(report.changed.first().is_some_and(|line| line.ends_with(end)), "{count}");
-    }
-}
-
-#[test]
-fn a_load_resumes_at_any_end() {
-    let value = vec![0; 600 << 10];
-    let mut object = Vec::from([0, 1, 5].map(|at| batch(at, Some(1), b"k", Some(&value))));
-    object.push(marker(6, TransactionEnd::Committed));
-    for from in 0..=7 {
-        let (mut rest, mut end, mut found) = (object.concat().into(), Offset(from), Vec::new());
-        while let Some(run) = next_run(&mut rest, end, Timestamp(1)).expect("valid batches") {
-            for (header, _) in split(&run.batches).flatten() {
-                assert_eq!(header.base_offset, end);
-                found.extend((header.count() > 0).then_some(end.0));
-                end = header.next_offset();
-            }
-        }
-        assert_eq!(found, Vec::from_iter([0, 1, 5, 6].into_iter().filter(|at| *at >= from)));
     }
 }
 

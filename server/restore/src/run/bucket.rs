@@ -44,7 +44,7 @@ impl Bucket<'_> {
     }
 
     /// `None` for a missing or short object.
-    async fn download(self, get: Operation) -> Result<Option<(Contents, Version)>> {
+    pub(super) async fn download(self, get: Operation) -> Result<Option<(Contents, Version)>> {
         Ok(match self.perform(get).await? {
             Ok(Response::Object(bytes, version)) => Some((Ok(bytes), version)),
             Err(StoreError::TooLong(excess, version)) => {
@@ -82,13 +82,13 @@ impl Bucket<'_> {
     pub(super) fn damaged(self, key: &str, fault: Option<Malformed>, loss: &str) -> Result<()> {
         let fault = match fault {
             Some(newer @ Malformed::Newer(_)) => {
-                return Err(Error::Final(format!("the object {key} cannot be read: {newer}")));
+                return Err(Error::Refused(format!("the object {key} cannot be read: {newer}")));
             }
             Some(fault) => format!("the object {key} has {fault}"),
             None => format!("the object {key} is missing or truncated"),
         };
         if !self.0.order.skip_damaged {
-            return Err(Error::Final(format!(
+            return Err(Error::Refused(format!(
                 "{fault}; put back a sound version, or pass --skip-damaged to lose {loss}"
             )));
         }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use corelog_client::nonblocking::{Client, Identity, Pool};
 use corelog_metadata::metadata::Image;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use tokio::sync::{Mutex, Semaphore, watch};
+use tokio::sync::{Mutex, Semaphore, SemaphorePermit, watch};
 use tokio::time::{Instant, sleep};
 
 use crate::error::{Error, Result};
@@ -25,8 +25,8 @@ const REQUEST_TIME: Duration = Duration::from_secs(15);
 pub(super) const TIMEOUT_MS: i32 = 10_000;
 /// Topics, partitions or groups that are worked on at once.
 const CONCURRENCY: usize = 16;
-/// The limit of all downloaded objects in memory.
-pub(crate) const MEMORY_BYTES: u32 = 64 << 20;
+/// The downloads of all jobs at once: half of the ranges that a bucket is asked for.
+const DOWNLOADS: u32 = 32;
 
 pub(super) struct Context {
     pub(super) host: Arc<dyn Host>,
@@ -34,7 +34,7 @@ pub(super) struct Context {
     pub(super) order: Order,
     pub(super) client: Client,
     /// Shared by all jobs.
-    pub(super) memory: Arc<Semaphore>,
+    memory: Arc<Semaphore>,
     pub(super) report: RefCell<Report>,
     /// Held while the journal is written.
     pub(super) journal: Mutex<()>,
@@ -70,6 +70,13 @@ impl Context {
 
     pub(super) fn advance(&self, work: u64) {
         self.progress.send_modify(|progress| progress.done += work);
+    }
+
+    /// Waits in turn for the memory of a download. One that exceeds the limit runs alone.
+    pub(super) async fn reserve(&self, bytes: u64) -> SemaphorePermit<'_> {
+        let most = self.node.memory_bytes;
+        let bytes = bytes.clamp((most / DOWNLOADS).into(), most.into()) as u32;
+        self.memory.acquire_many(bytes).await.expect("the semaphore is never closed")
     }
 
     /// Repeats an attempt while its failure is transient.

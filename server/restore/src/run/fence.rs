@@ -1,5 +1,7 @@
 //! Takes the store from its previous owner, whose conditional writes then fail.
 
+use std::iter::repeat;
+
 use bytes::Bytes;
 use corelog_base::id::{LeaderEpoch, TopicPartition};
 use corelog_remote::cluster::ClusterObject;
@@ -31,12 +33,12 @@ pub(super) async fn take_cluster(cx: &Context, owner: &str) -> Result<()> {
 /// since the plan, so the plan must be made again.
 pub(super) async fn take_manifests(cx: &Context, owner: &str, topics: &[Planned]) -> Result<()> {
     cx.step("taking the manifests", topics.iter().map(|topic| topic.logs.len() as u64).sum());
-    let sources = topics.iter().flat_map(|topic| Source::all(cx, topic));
-    all(sources.map(|source| take_manifest(source, owner))).await.map(drop)
+    let sources = topics.iter().flat_map(|topic| Source::all(cx, topic).zip(repeat(topic)));
+    all(sources.map(|(source, topic)| take_manifest(source, topic, owner))).await.map(drop)
 }
 
-async fn take_manifest(source: Source<'_>, owner: &str) -> Result<()> {
-    let Source { cx, topic, partition, log } = source;
+async fn take_manifest(source: Source<'_>, topic: &Planned, owner: &str) -> Result<()> {
+    let Source { cx, partition, log, .. } = source;
     let purpose = if topic.is_tiered { Purpose::Tiered } else { Purpose::Backup };
     let change = |bytes: Option<Bytes>| {
         let key = keys::manifest(partition);

@@ -44,7 +44,7 @@ pub(super) async fn read(cx: &Context, topics: &[Planned]) -> Result<Positions> 
 }
 
 async fn replay(source: Source<'_>, topics: &[Planned]) -> Result<Positions> {
-    let has_shares = source.topic.name() == SHARE_GROUP_STATE;
+    let has_shares = source.name == SHARE_GROUP_STATE;
     let mut replay = if has_shares { Replay::of_shares() } else { Replay::default() };
     let (mut read, mut open) = (source.log.start, Vec::<Outcome>::new());
     let unknown =

@@ -12,7 +12,7 @@ use corelog_metadata::metadata::record::BrokerId;
 use corelog_metadata::mirror::{NAME, RESTORE, mirror_of};
 use corelog_remote::keys;
 use corelog_remote::load::{Damage, Loader, LogState, Plan, Settings, Step};
-use corelog_remote::manifest::ObjectRef;
+use corelog_remote::manifest::{Name, ObjectRef};
 use corelog_remote::store::Operation;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_records::{
@@ -98,7 +98,8 @@ impl<'a> Load<'a> {
             return Ok(());
         }
         let (mut loader, mut log) = self.begin().await?;
-        let (mut pending, mut held) = (FuturesUnordered::<Pending<'a>>::new(), Vec::new());
+        let mut pending = FuturesUnordered::<Pending<'a>>::new();
+        let mut held = Vec::<(Name, SemaphorePermit<'a>)>::new();
         let (mut is_busy, mut is_admitting, mut counted) = (false, false, 0);
         loop {
             match if is_busy { Step::Wait } else { loader.step(log) } {

@@ -24,7 +24,7 @@ const RECORDS: usize = 1_000;
 const RECORD_BYTES: usize = 256 << 10;
 const PARTITIONS: usize = 2_000;
 
-async fn command(cx: &Context, command: TieringCommand) -> Result<()> {
+pub(super) async fn command(cx: &Context, command: TieringCommand) -> Result<()> {
     assert!(!cx.order.dry_run, "a dry run writes nothing");
     let attempt = async || match cx.host.command(command.clone()).await {
         Some(decision) => decision.map_err(Error::Final),

@@ -8,6 +8,7 @@ mod journal;
 mod load;
 mod metadata;
 mod objects;
+mod origin;
 mod retention;
 mod survey;
 
@@ -22,7 +23,6 @@ use serde::Serialize;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::sleep;
 
-pub(crate) use self::context::MEMORY_BYTES;
 use self::context::{Context, all, random};
 use crate::error::{Error, Result};
 use crate::host::{Host, Operator};
@@ -73,7 +73,7 @@ pub(crate) async fn run(
     };
     let mut why = match result {
         Ok(answer) => return (answer, true),
-        Err(Error::Final(why) | Error::Transient(why)) => why,
+        Err(Error::Final(why) | Error::Refused(why) | Error::Transient(why)) => why,
     };
     if cx.host.image().await.is_some_and(|image| tiered::is_restoring(&image)) {
         tracing::error!(why, "the restore has stopped");

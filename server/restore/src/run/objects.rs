@@ -11,7 +11,7 @@ use corelog_remote::store::{Excess, Operation};
 use corelog_remote::{Malformed, keys, page};
 
 use super::bucket::Bucket;
-use super::context::{Context, MEMORY_BYTES, all};
+use super::context::{Context, all};
 use crate::error::Result;
 use crate::plan::topics::Planned;
 
@@ -22,7 +22,8 @@ const GROUP_BYTES: u64 = 24 << 20;
 #[derive(Clone, Copy)]
 pub(super) struct Source<'a> {
     pub(super) cx: &'a Context,
-    pub(super) topic: &'a Planned,
+    /// Its topic's name.
+    pub(super) name: &'a str,
     pub(super) partition: TopicPartition,
     pub(super) log: &'a RemoteLog,
 }
@@ -37,14 +38,19 @@ pub(super) struct Object {
 
 impl<'a> Source<'a> {
     pub(super) fn all(cx: &'a Context, topic: &'a Planned) -> impl Iterator<Item = Source<'a>> {
-        topic.partitions().map(move |(partition, log)| Source { cx, topic, partition, log })
+        topic.partitions().map(move |(partition, log)| Source {
+            cx,
+            name: topic.name(),
+            partition,
+            log,
+        })
     }
 
     pub(super) fn name(self) -> String {
-        format!("{}-{}", self.topic.name(), self.partition.index.0)
+        format!("{}-{}", self.name, self.partition.index.0)
     }
 
-    fn loss(self, base: Offset, end: Offset) -> String {
+    pub(super) fn loss(self, base: Offset, end: Offset) -> String {
         format!("offsets {} to {} of {}", base.max(self.log.start), end.plus(-1), self.name())
     }
 
@@ -63,9 +69,9 @@ impl<'a> Source<'a> {
         Ok(objects)
     }
 
-    /// Checks that all objects exist. A tiered log restarts from the state in its last object:
-    /// returns a shorter log if that object is skipped.
-    pub(super) async fn check(self) -> Result<Option<(TopicPartition, RemoteLog)>> {
+    /// Checks that all objects exist. A log that is not loaded `restarts` from the state in its
+    /// last object: returns a shorter log if that object is skipped.
+    pub(super) async fn check(self, restarts: bool) -> Result<Option<(TopicPartition, RemoteLog)>> {
         let (bucket, mut objects) = (Bucket(self.cx), self.objects().await?);
         if objects.is_empty() {
             return Ok(None);
@@ -83,7 +89,7 @@ impl<'a> Source<'a> {
                 )?;
             }
         }
-        while let Some(last) = objects.last().copied().filter(|_| self.topic.is_tiered) {
+        while let Some(last) = objects.last().copied().filter(|_| restarts) {
             let key = keys::object(self.partition, last.name);
             let (loss, range) = (self.loss(last.name.base, last.end), Some(last.state_range()));
             let get = Operation::get(key, range);
@@ -109,7 +115,7 @@ impl<'a> Source<'a> {
                 (count, bytes) = (count + 1, bytes + objects[count].total_len());
             }
             let group = objects.split_off(..count).expect("they were counted");
-            let _memory = self.cx.memory.acquire_many(bytes.min(MEMORY_BYTES.into()) as u32).await;
+            let _memory = self.cx.reserve(bytes).await;
             for object in all(group.iter().map(|one| self.read(one))).await?.into_iter().flatten() {
                 let bytes = object.batches.len() as u64;
                 take(object).await?;
@@ -133,7 +139,7 @@ impl<'a> Source<'a> {
             if is_listed || Some(name.epoch) < last_epoch {
                 continue;
             }
-            let _memory = self.cx.memory.acquire_many(length.min(MEMORY_BYTES.into()) as u32).await;
+            let _memory = self.cx.reserve(length).await;
             let decode = |bytes: Bytes| object::verify_unlisted(name, &bytes);
             let batches = match bucket.get(&key).await?.map(|bytes| decode(bytes?)) {
                 Some(Ok(batches)) => Some(batches),

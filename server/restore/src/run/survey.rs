@@ -1,5 +1,7 @@
 //! Reads the metadata and the manifests in the store.
 
+use std::iter::repeat;
+
 use bytes::Bytes;
 use corelog_base::id::{PartitionIndex, Timestamp, TopicId, TopicPartition};
 use corelog_base::record::BatchHeader;
@@ -208,8 +210,10 @@ pub(super) async fn check(
     topics: &mut [Planned],
 ) -> Result<Vec<(TopicPartition, RemoteLog)>> {
     cx.step("checking the objects", topics.iter().map(|topic| topic.logs.len() as u64).sum());
-    let sources = topics.iter().flat_map(|topic| Source::all(cx, topic));
-    let checks = sources.map(|one| async move { one.check().await.inspect(|_| cx.advance(1)) });
+    let sources = topics.iter().flat_map(|topic| Source::all(cx, topic).zip(repeat(topic)));
+    let checks = sources.map(|(one, topic)| async move {
+        one.check(topic.is_tiered).await.inspect(|_| cx.advance(1))
+    });
     let shortened = Vec::from_iter(all(checks).await?.into_iter().flatten());
     for (partition, log) in &shortened {
         let topic = topics.iter_mut().find(|topic| topic.id == partition.topic);
