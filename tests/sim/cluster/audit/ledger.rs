@@ -414,7 +414,7 @@ impl Ledger {
             let view = self.replicas.get(id).map(|replica| replica.view).unwrap_or_default();
             let is_level = view.end.offset == self.end && view.high_watermark == self.end;
             let is_open = view.has_mirrored_open;
-            if !is_level || is_open || view.reported_start < start || view.role == Role::None {
+            if !is_level || is_open || view.start < start || view.role == Role::None {
                 return Some(format!("{id:?} is at {view:?}, the leader at {start}..{}", self.end));
             }
         }

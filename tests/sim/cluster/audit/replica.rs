@@ -22,8 +22,6 @@ pub(crate) struct View {
     pub(crate) log_start: Offset,
     /// The first offset of both tiers.
     pub(crate) start: Offset,
-    /// The start that a follower tells its leader, also while `start` is unknown.
-    pub(super) reported_start: Offset,
     pub(crate) high_watermark: Offset,
     pub(crate) durable: Offset,
     pub(crate) end: Boundary,
@@ -55,7 +53,6 @@ impl View {
             role,
             log_start: log.watermarks().log_start(),
             start: log.log_start(),
-            reported_start: log.reported_start(),
             high_watermark: log.high_watermark_offset(),
             durable: log.watermarks().durable().offset,
             end: log.watermarks().end(),
