@@ -186,7 +186,7 @@ fn change_partition(state: &mut Partition, change: PartitionChange) {
     state.epoch += 1;
     let Some(leader) = change.leader else { return };
     (state.leader, state.leader_epoch) = (leader, old.leader_epoch.next());
-    // An election that its record does not mark as unclean counts as clean, and must then lose nothing.
+    // An election is clean, and must lose nothing, unless its own record marks it as unclean.
     state.source = match leader {
         _ if leader == old.leader => old.source,
         _ if old.isr.contains(&leader) || leader == BrokerId::NONE => Source::Isr,
