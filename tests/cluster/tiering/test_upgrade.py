@@ -1,17 +1,21 @@
 """A cluster of the first release with tiers, backups and mirrors is upgraded node by node."""
 
 import functools
+import shutil
 from pathlib import Path
 
 from .. import upgrading
+from ..admin import require, until
 from ..commands import corelog
 from ..mirroring.mirror import Mirror
 from ..mirroring.sites import open_source
 from ..plans import staged
 from ..stage import Stage
 from .history import History
-from .sites import BACKUPS, MINIO, SINGLE, THREE, Site
+from .sites import BACKUPS, MINIO, SINGLE, THREE, Site, expect_store_errors, topic_id
 from .stores import URL
+
+DELETED = 7
 
 rolling = functools.partial(staged, **THREE | {"is_loaded": True}, release=upgrading.TIERS,
                             corelog_settings=BACKUPS)
@@ -57,3 +61,34 @@ def test_with_s3(binary: Path, stage: Stage) -> None:
 @rolling("upgrade-directory", make=SharedDirectory)
 def test_with_a_shared_directory(binary: Path, stage: Stage) -> None:
     roll(binary, stage)
+
+
+@rolling("upgrade-starts", make=SharedDirectory)
+def test_starts_that_the_earlier_release_has_yet_to_learn(binary: Path, stage: Stage) -> None:
+    """During an outage one replica is rescanned, and a backup is to become a tier."""
+    expect_store_errors(stage)
+    rescanned, converted = History.in_both_tiers(stage, "rescanned"), History(stage, "converted")
+    converted.write()
+    for history in (rescanned, converted):
+        corelog(stage, f"topic delete-records {history.topic} --before {DELETED}")
+        del history.records[:DELETED]
+    store, harmed = stage.cluster.directory / "store", stage.cluster.broker(3)
+    folder = store / topic_id(stage, converted.topic) / "0"
+    until(lambda: require(any(folder.glob("*.log")), "there is no backup"))
+    away = store.rename(store.with_name("away"))
+    corelog(stage, f"config set topic {converted.topic} remote.storage.enable=true")
+    harmed.stop()
+    shutil.rmtree(harmed.data / "manifest")
+    stage.expect_errors(harmed, "manifest|salvage")
+    harmed.start()
+    stage.cluster.binary = binary
+    for node in reversed(stage.cluster.nodes):
+        upgrading.restart(stage, node, binary)
+    away.rename(store)
+    for node in reversed(stage.cluster.nodes):
+        with upgrading.leading(stage, node):
+            for history in (rescanned, converted):
+                history.write()
+                history.offload()
+                history.check()
+    corelog(stage, "cluster verify --remote")
