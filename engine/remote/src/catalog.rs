@@ -1,15 +1,21 @@
 //! One broker's relation to the store as a whole: see `docs/design/tiering.md`.
 //!
 //! Every broker verifies the store (`probe`, `order`, `ownership`). The keeper, which is the lowest
-//! unfenced broker, also writes `topics` and `snapshots`, and runs the `sweeper`. Two brokers may
-//! both act as the keeper: every write is conditional or idempotent.
+//! unfenced broker, also writes `topics` and `snapshots`, runs the `sweeper`, follows the `purges`
+//! and asks for the feature `level`. Two brokers may both act as the keeper: every write is
+//! conditional or idempotent.
 
+mod backups;
 mod context;
+mod deletion;
+mod kept;
+mod level;
 mod marks;
 mod order;
 mod ownership;
 mod probe;
 mod problem;
+mod purges;
 mod snapshots;
 mod sweeper;
 mod topics;
@@ -18,18 +24,22 @@ use std::sync::Arc;
 
 use corelog_base::id::{EffectId, Instant, Now};
 use corelog_metadata::metadata::Image;
+use corelog_metadata::settings::cluster::was_lowered;
 use corelog_metadata::tiered;
 
 use self::context::Context;
 pub use self::context::{CLAIMED, DEFAULT_KEEP_MS, Input, Output, Settings};
+use self::level::Level;
 use self::order::OrderProbe;
 use self::ownership::{Ownership, Progress};
 use self::probe::Probe;
 pub use self::problem::Problem;
+use self::purges::Purges;
 use self::snapshots::Snapshots;
 pub use self::snapshots::encode_snapshot;
 use self::sweeper::Sweeper;
 use self::topics::Topics;
+use crate::cluster::ClusterObject;
 use crate::store::StoreResult;
 
 /// The machine. Its host answers every [`Output`] once.
@@ -42,16 +52,33 @@ pub struct Catalog {
     probe: Probe,
     order: OrderProbe,
     ownership: Ownership,
+    level: Level,
     keeper: Option<Keeper>,
+}
+
+/// What the store holds besides the partitions of live topics. Only the keeper knows it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Costs {
+    /// The deleted topics that are kept.
+    pub deleted_topics: u64,
+    /// Their bytes.
+    pub deleted_bytes: u64,
+    /// The bytes of all metadata snapshots.
+    pub snapshot_bytes: u64,
+    /// Those of the snapshots that only the history needs.
+    pub old_snapshot_bytes: u64,
 }
 
 /// The keeper's work in one generation of the store.
 #[derive(Debug, Default)]
 struct Keeper {
     generation: u32,
+    /// Whether it writes for older nodes.
+    was_lowered: bool,
     topics: Topics,
     snapshots: Snapshots,
     sweeper: Sweeper,
+    purges: Purges,
 }
 
 impl Catalog {
@@ -65,6 +92,7 @@ impl Catalog {
             probe: Probe::default(),
             order: OrderProbe::default(),
             ownership: Ownership::default(),
+            level: Level::default(),
             keeper: None,
         }
     }
@@ -97,8 +125,12 @@ impl Catalog {
         if let Some(keeper) = &self.keeper {
             all.extend(keeper.topics.problem());
             all.extend(keeper.snapshots.problem());
+            all.extend(keeper.purges.problem());
             all.extend(keeper.sweeper.problems(&self.cx));
+            let cluster = self.ownership.owned(&self.cx);
+            all.extend(cluster.and_then(|cluster| backups::problem(cluster, &self.cx)));
         }
+        all.extend(self.level.problem(&self.cx).filter(|_| self.is_open()));
         all.dedup();
         all
     }
@@ -110,17 +142,32 @@ impl Catalog {
         since.map_or(0, |since| now.instant.ms_since(since))
     }
 
+    /// All zeros, except on the keeper.
+    #[must_use]
+    pub fn costs(&self) -> Costs {
+        let Some((keeper, cluster)) = self.keeper.as_ref().zip(self.ownership.owned(&self.cx))
+        else {
+            return Costs::default();
+        };
+        let (deleted_topics, deleted_bytes) = keeper.sweeper.totals();
+        let (snapshot_bytes, old_snapshot_bytes) = cluster.snapshot_bytes();
+        Costs { deleted_topics, deleted_bytes, snapshot_bytes, old_snapshot_bytes }
+    }
+
     /// Takes one input, and returns what the host must do.
     pub fn handle(&mut self, now: Now, input: Input) -> Vec<Output> {
         self.cx.now = now;
+        self.read_clock();
         match input {
             Input::Tick => {}
             Input::Image(image) => self.latest = Some(image),
             Input::Stored(id, result) => self.on_stored(id, &result),
             Input::Configured(id, result) => {
                 self.ownership.on_configured(id, &result, &mut self.cx);
+                self.level.on_configured(id, &result, &self.cx);
                 if let Some(keeper) = &mut self.keeper {
                     keeper.sweeper.on_configured(id, &result, &self.cx);
+                    keeper.purges.on_configured(id, &result, &self.cx);
                 }
             }
             Input::Encoded(id, result) => {
@@ -143,9 +190,17 @@ impl Catalog {
         std::mem::take(&mut self.cx.outputs)
     }
 
+    /// A running owner renews `cluster` before it expires, so a later time at a start is in doubt.
+    fn read_clock(&mut self) {
+        if let Some(plausible) = self.ownership.owned(&self.cx).map(ClusterObject::expires) {
+            self.cx.read_clock(plausible);
+        }
+    }
+
     fn set_image(&mut self, image: Arc<Image>) {
         let before = self.cx.standing();
         self.cx.image = image;
+        self.cx.image_times = [self.cx.image_times[1], self.cx.now.wall];
         if before != self.cx.standing() {
             self.ownership.read_again();
         }
@@ -157,9 +212,10 @@ impl Catalog {
         self.order.on_stored(id, result, &mut self.cx);
         self.ownership.on_stored(id, result, progress, &mut self.cx);
         if let Some(keeper) = &mut self.keeper {
-            keeper.topics.on_stored(id, result, keeper.generation, &mut self.cx);
+            keeper.topics.on_stored(id, result, &mut self.cx);
             keeper.snapshots.on_stored(id, result, &mut self.cx);
             keeper.sweeper.on_stored(id, result, &mut self.cx);
+            keeper.purges.on_stored(id, result, &self.cx);
         }
     }
 
@@ -180,13 +236,16 @@ impl Catalog {
         }
         let keeps = self.is_open() && self.cx.is_keeper() && !tiered::is_restoring(&self.cx.image);
         if let Some(cluster) = self.ownership.owned(&self.cx).filter(|_| keeps) {
-            let generation = cluster.revision.generation;
-            self.keeper.take_if(|keeper| keeper.generation != generation);
-            let keeper =
-                self.keeper.get_or_insert_with(|| Keeper { generation, ..Keeper::default() });
+            let term = (cluster.revision.generation, was_lowered(&self.cx.image));
+            self.keeper.take_if(|keeper| (keeper.generation, keeper.was_lowered) != term);
+            let new = || Keeper { generation: term.0, was_lowered: term.1, ..Keeper::default() };
+            let keeper = self.keeper.get_or_insert_with(new);
+            (self.cx.generation, self.cx.keep_ms) = (term.0, backups::keep_ms(cluster, &self.cx));
             keeper.topics.poll(&mut self.cx);
             keeper.snapshots.poll(cluster, &mut self.cx);
-            keeper.sweeper.poll(&mut self.cx);
+            keeper.sweeper.poll(backups::are_over(cluster, &self.cx), &mut self.cx);
+            keeper.purges.poll(&mut self.cx);
+            self.level.poll(&mut self.cx);
         } else {
             self.keeper = None;
         }

@@ -1,15 +1,17 @@
 //! The `cluster` and `topic` objects, from which a restore starts.
 
+mod kept;
+
 use std::collections::BTreeMap;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use corelog_base::id::{Timestamp, TopicId};
+use corelog_base::id::Timestamp;
 use corelog_base::little_endian::{Fields, put_list, put_string};
 
+pub use self::kept::{KEPT_SNAPSHOTS, KeptSnapshot, SnapshotAt};
 use crate::frame::{Format, Malformed, flag, text};
 
 const CLUSTER: Format = Format(b"CLRC", "cluster objects");
-const TOPIC: Format = Format(b"CLRT", "topic objects");
 
 /// Orders all metadata that a store has ever held.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,6 +45,14 @@ pub struct ClusterObject {
     pub previous: Option<SnapshotRef>,
     /// The keeper's defaults of the topic configs that delete records. Empty if they are unknown.
     pub defaults: BTreeMap<String, String>,
+    /// The replaced snapshots that are kept, oldest first. With this field version 2 begins.
+    pub kept: Vec<KeptSnapshot>,
+    /// The `remote.log.backup.keep.ms` of the last keeper with backups, until those have expired.
+    pub keep_ms: Option<u64>,
+    /// When a keeper found that backups are turned off. What was deleted later is still in them.
+    pub ended: Option<Timestamp>,
+    /// The snapshots below this revision have expired with ended backups.
+    pub dropped: Revision,
 }
 
 /// An object in the format of the quorum's metadata snapshots.
@@ -101,10 +111,12 @@ impl ClusterObject {
         Timestamp(self.renewed.0.saturating_add_unsigned(self.renew_ms.saturating_mul(2)))
     }
 
-    /// The object.
+    /// The object. It has version 1 if the later fields are empty.
     #[must_use]
     pub fn encode(&self) -> Bytes {
-        CLUSTER.encode(&[], |out| {
+        let is_plain = self.kept.is_empty()
+            && (self.keep_ms, self.ended, self.dropped) == (None, None, Revision::default());
+        CLUSTER.encode_version(if is_plain { 1 } else { 2 }, &[], |out| {
             put_string(out, self.owner.as_bytes());
             put_string(out, self.cluster_id.as_bytes());
             out.put_u64_le(self.writes);
@@ -117,13 +129,20 @@ impl ClusterObject {
                 snapshot.into_iter().for_each(|snapshot| snapshot.put(out));
             }
             put_configs(out, &self.defaults);
+            if !is_plain {
+                put_list(out, &self.kept, KeptSnapshot::put);
+                out.put_u8(u8::from(self.keep_ms.is_some()));
+                self.keep_ms.into_iter().for_each(|ms| out.put_u64_le(ms));
+                put_time(out, self.ended);
+                self.dropped.put(out);
+            }
         })
     }
 
     /// Reads and verifies the object.
     pub fn decode(bytes: &[u8]) -> Result<ClusterObject, Malformed> {
-        CLUSTER.decode(&[], bytes, |f| {
-            Some(ClusterObject {
+        CLUSTER.decode_versions(2, &[], bytes, |version, f| {
+            let mut cluster = ClusterObject {
                 owner: text(f)?,
                 cluster_id: text(f)?,
                 writes: f.u64()?,
@@ -134,7 +153,14 @@ impl ClusterObject {
                 snapshot: if flag(f)? { Some(SnapshotRef::get(f)?) } else { None },
                 previous: if flag(f)? { Some(SnapshotRef::get(f)?) } else { None },
                 defaults: get_configs(f)?,
-            })
+                ..ClusterObject::default()
+            };
+            if version > 1 {
+                cluster.kept = f.list(KeptSnapshot::get)?;
+                cluster.keep_ms = if flag(f)? { Some(f.u64()?) } else { None };
+                (cluster.ended, cluster.dropped) = (get_time(f)?, Revision::get(f)?);
+            }
+            Some(cluster)
         })
     }
 }
@@ -177,41 +203,43 @@ impl Revision {
 }
 
 impl TopicObject {
-    /// The object, which decodes only for the same topic.
-    #[must_use]
-    pub fn encode(&self, id: TopicId) -> Bytes {
-        TOPIC.encode(&id.0, |out| {
-            put_string(out, self.owner.as_bytes());
-            self.revision.put(out);
-            put_string(out, self.name.as_bytes());
-            out.put_u32_le(self.partitions);
-            out.put_u32_le(self.replicas);
-            put_configs(out, &self.configs);
-        })
+    pub(crate) fn put(&self, out: &mut BytesMut) {
+        put_string(out, self.owner.as_bytes());
+        self.revision.put(out);
+        put_string(out, self.name.as_bytes());
+        out.put_u32_le(self.partitions);
+        out.put_u32_le(self.replicas);
+        put_configs(out, &self.configs);
     }
 
-    /// Reads and verifies the object.
-    pub fn decode(id: TopicId, bytes: &[u8]) -> Result<TopicObject, Malformed> {
-        TOPIC.decode(&id.0, bytes, |f| {
-            Some(TopicObject {
-                owner: text(f)?,
-                revision: Revision::get(f)?,
-                name: text(f)?,
-                partitions: f.u32()?,
-                replicas: f.u32()?,
-                configs: get_configs(f)?,
-            })
+    pub(crate) fn get(f: &mut Fields<'_>) -> Option<TopicObject> {
+        Some(TopicObject {
+            owner: text(f)?,
+            revision: Revision::get(f)?,
+            name: text(f)?,
+            partitions: f.u32()?,
+            replicas: f.u32()?,
+            configs: get_configs(f)?,
         })
     }
 }
 
-fn put_configs(out: &mut BytesMut, configs: &BTreeMap<String, String>) {
+pub(crate) fn put_time(out: &mut BytesMut, time: Option<Timestamp>) {
+    out.put_u8(u8::from(time.is_some()));
+    time.into_iter().for_each(|time| out.put_i64_le(time.0));
+}
+
+pub(crate) fn get_time(f: &mut Fields<'_>) -> Option<Option<Timestamp>> {
+    Some(if flag(f)? { Some(Timestamp(f.i64()?)) } else { None })
+}
+
+pub(crate) fn put_configs(out: &mut BytesMut, configs: &BTreeMap<String, String>) {
     put_list(out, &Vec::from_iter(configs), |out, (name, value)| {
         put_string(out, name.as_bytes());
         put_string(out, value.as_bytes());
     });
 }
 
-fn get_configs(f: &mut Fields<'_>) -> Option<BTreeMap<String, String>> {
+pub(crate) fn get_configs(f: &mut Fields<'_>) -> Option<BTreeMap<String, String>> {
     Some(f.list(|f| Some((text(f)?, text(f)?)))?.into_iter().collect())
 }

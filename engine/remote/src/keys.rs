@@ -13,6 +13,8 @@ pub const RESTORE: &str = "restore";
 pub const SNAPSHOTS: &str = "metadata";
 /// The folder of the flags of deleted topics.
 pub const DELETED: &str = "deleted";
+/// The folder of the records that keep deleted topics.
+pub const KEPT: &str = "kept";
 /// The folder of the objects with which brokers test conditional writes and listings.
 pub const PROBES: &str = "probe";
 
@@ -25,6 +27,8 @@ pub enum Key<'a> {
     Snapshot(Revision),
     /// See [`deleted`].
     Deleted(TopicId, &'a str),
+    /// See [`kept`].
+    Kept(TopicId, &'a str),
     /// See [`topic`].
     Topic(TopicId),
     /// See [`manifest`].
@@ -48,6 +52,19 @@ pub fn snapshot(snapshot: &SnapshotRef) -> String {
 #[must_use]
 pub fn deleted(topic: TopicId, owner: &str) -> String {
     format!("{DELETED}/{topic}.{owner}")
+}
+
+/// The folder of the records of the deleted topics that had this name, or one with the same hash.
+/// The name itself might be no valid file name.
+#[must_use]
+pub fn kept_folder(name: &str) -> String {
+    format!("{KEPT}/{:016x}", twox_hash::XxHash3_64::oneshot(name.as_bytes()))
+}
+
+/// The record which keeps the prefix of a topic that this owner has deleted.
+#[must_use]
+pub fn kept(name: &str, topic: TopicId, owner: &str) -> String {
+    format!("{}/{topic}.{owner}", kept_folder(name))
 }
 
 /// The object with which an operator tells this owner to use the store as it is.
@@ -100,7 +117,7 @@ pub fn longest(key: &str) -> u64 {
         Some(Key::Snapshot(_) | Key::Object(..)) => 512,
         None if key == RESTORE => 64,
         Some(Key::Manifest(_) | Key::History(..)) => 16,
-        Some(Key::Topic(_)) => 4,
+        Some(Key::Topic(_) | Key::Kept(..)) => 4,
         Some(Key::Cluster | Key::Page(..) | Key::Deleted(..)) | None => 1,
     };
     mib << 20
@@ -119,6 +136,10 @@ pub fn parse(key: &str) -> Option<Key<'_>> {
         Some((DELETED, file)) => {
             let (topic, owner) = file.split_once('.')?;
             Some(Key::Deleted(TopicId::parse(topic)?, owner))
+        }
+        Some((KEPT, rest)) => {
+            let (topic, owner) = rest.split_once('/')?.1.split_once('.')?;
+            Some(Key::Kept(TopicId::parse(topic)?, owner))
         }
         Some((topic, "topic")) => TopicId::parse(topic).map(Key::Topic),
         Some((topic, rest)) => {

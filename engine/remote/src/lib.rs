@@ -10,6 +10,7 @@ pub mod manifest;
 pub mod memory;
 pub mod object;
 pub mod page;
+pub mod past;
 pub mod store;
 
 pub use frame::Malformed;

@@ -118,8 +118,8 @@ fn version_1_of_the_catalog_is_stable() {
         renew_ms: 3,
         revision,
         snapshot: Some(snapshot),
-        previous: None,
         defaults: [("k".into(), "v".into())].into(),
+        ..ClusterObject::default()
     };
     assert_eq!(cluster.encode(), golden("cluster"));
     assert_eq!(ClusterObject::decode(&golden("cluster")), Ok(cluster));
@@ -179,6 +179,7 @@ fn only_our_own_keys_parse() {
         (keys::page(PARTITION, name(0)), Some(Key::Page(PARTITION, name(0)))),
         (keys::history(PARTITION, name(0)), Some(Key::History(PARTITION, name(0)))),
         (keys::manifest(PARTITION), Some(Key::Manifest(PARTITION))),
+        (keys::kept(".t", TOPIC, "me"), Some(Key::Kept(TOPIC, "me"))),
         (keys::topic(TOPIC), Some(Key::Topic(TOPIC))),
         (keys::deleted(TOPIC, "me"), Some(Key::Deleted(TOPIC, "me"))),
     ] {

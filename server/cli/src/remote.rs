@@ -4,10 +4,10 @@ use std::fmt;
 
 use corelog_metrics::activity::signed;
 use corelog_metrics::report::RemoteLogs;
-use corelog_wire::messages::describe_log_dirs::RemoteLogFacts;
+use corelog_wire::messages::describe_log_dirs::{RemoteLogFacts, StoreCosts};
 use serde::Serialize;
 
-use crate::output::{Table, duration, size};
+use crate::output::{Table, counted, duration, size};
 
 const UNKNOWN: &str = "\n? is unknown until the partition has a leader that has read the store; \
                        see `corelog cluster status`";
@@ -19,7 +19,15 @@ pub(crate) struct Remote {
     pub(crate) tiered: bool,
     /// Whether a leader serves nobody until it has compared its log with the store.
     pub(crate) held: bool,
+    /// Of the current records.
     pub(crate) bytes: Option<i64>,
+    /// Of all objects, and of those that only the history needs. A broker's and a cluster's include
+    /// the deleted topics and the snapshots of the metadata.
+    stored_bytes: Option<i64>,
+    history_bytes: Option<i64>,
+    /// The deleted topics that the store keeps.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    deleted: Option<Deleted>,
     /// Of both tiers, each byte counted once.
     total_bytes: Option<i64>,
     objects: Option<i64>,
@@ -31,6 +39,12 @@ pub(crate) struct Remote {
     /// Only of one partition.
     #[serde(flatten)]
     offsets: Option<Offsets>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+struct Deleted {
+    topics: i64,
+    bytes: i64,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -49,6 +63,10 @@ impl Remote {
             tiered: !facts.is_backup,
             held: facts.is_held,
             bytes: known(facts.remote_bytes),
+            // An earlier release reports neither.
+            stored_bytes: known(facts.stored_bytes.max(facts.remote_bytes)),
+            history_bytes: known(facts.remote_bytes).map(|_| facts.history_bytes.max(0)),
+            deleted: None,
             total_bytes: known(facts.total_bytes),
             objects: known(facts.objects),
             lag_bytes: known(facts.lag_bytes),
@@ -58,6 +76,20 @@ impl Remote {
                 local_start: known(facts.local_start_offset),
                 end: known(facts.remote_end_offset),
             }),
+        }
+    }
+
+    /// What the keeper reports besides its partitions.
+    pub(crate) fn of_keeper(costs: &StoreCosts) -> Remote {
+        Remote {
+            bytes: Some(0),
+            stored_bytes: Some(costs.deleted_bytes.saturating_add(costs.snapshot_bytes)),
+            history_bytes: Some(costs.deleted_bytes.saturating_add(costs.old_snapshot_bytes)),
+            deleted: Some(Deleted { topics: costs.deleted_topics, bytes: costs.deleted_bytes }),
+            total_bytes: Some(0),
+            objects: Some(0),
+            lag_bytes: Some(0),
+            ..Remote::default()
         }
     }
 
@@ -77,6 +109,10 @@ impl Remote {
             tiered: all().any(|one| one.tiered),
             held: all().any(|one| one.held),
             bytes: sum(|one| one.bytes),
+            stored_bytes: sum(|one| one.stored_bytes),
+            history_bytes: sum(|one| one.history_bytes),
+            // For a moment two brokers may act as the keeper.
+            deleted: all().find_map(|one| one.deleted),
             total_bytes: sum(|one| one.total_bytes),
             objects: sum(|one| one.objects),
             lag_bytes: sum(|one| one.lag_bytes),
@@ -104,6 +140,12 @@ impl From<&RemoteLogs> for Remote {
     fn from(logs: &RemoteLogs) -> Remote {
         Remote {
             bytes: logs.bytes.map(signed),
+            stored_bytes: logs.stored_bytes.or(logs.bytes).map(signed),
+            history_bytes: logs.history_bytes.map(signed),
+            deleted: Some(Deleted {
+                topics: signed(logs.deleted_topics),
+                bytes: signed(logs.deleted_bytes),
+            }),
             lag_bytes: logs.lag_bytes.map(signed),
             lag_ms: Some(signed(logs.lag_ms)),
             unsaved_ms: Some(signed(logs.unsaved_ms)),
@@ -115,8 +157,14 @@ impl From<&RemoteLogs> for Remote {
 /// One line, for a status page.
 impl fmt::Display for Remote {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let bytes = self.bytes.map_or_else(|| "size unknown".to_owned(), size);
-        write!(f, "{bytes}, upload lag {}", lag(self.lag_bytes, self.lag_ms))?;
+        f.write_str(&self.stored_bytes.map_or_else(|| "size unknown".to_owned(), size))?;
+        if let Some(bytes @ 1..) = self.history_bytes {
+            write!(f, ", of which {} is history", size(bytes))?;
+        }
+        if let Some(Deleted { topics: topics @ 1.., bytes }) = self.deleted {
+            write!(f, " ({} in {})", size(bytes), counted(topics as usize, "deleted topic"))?;
+        }
+        write!(f, ", upload lag {}", lag(self.lag_bytes, self.lag_ms))?;
         let unsaved = self.unsaved_ms.filter(|ms| *ms >= 1_000);
         unsaved.map_or(Ok(()), |ms| write!(f, ", oldest unsaved change {} ago", duration(ms)))
     }
@@ -137,9 +185,10 @@ impl fmt::Display for Tiers {
             ("uploaded before", true),
             ("upload lag", true),
             ("unsaved for", total.unsaved_ms.is_some()),
+            ("history", total.history_bytes > Some(0)),
             ("", total.held),
         ];
-        let shown = |words: [String; 9]| -> Vec<String> {
+        let shown = |words: [String; 10]| -> Vec<String> {
             words.into_iter().zip(columns).filter(|(_, column)| column.1).map(|it| it.0).collect()
         };
         let mut rows = vec![shown(columns.map(|column| column.0.to_owned()))];
@@ -152,7 +201,7 @@ impl fmt::Display for Tiers {
     }
 }
 
-fn words(partition: i32, local: Option<i64>, remote: Remote) -> [String; 9] {
+fn words(partition: i32, local: Option<i64>, remote: Remote) -> [String; 10] {
     let known = |word: Option<String>| word.unwrap_or_else(|| "?".to_owned());
     let offsets = remote.offsets.unwrap_or_default();
     [
@@ -164,6 +213,7 @@ fn words(partition: i32, local: Option<i64>, remote: Remote) -> [String; 9] {
         known(offsets.end.map(|offset| offset.to_string())),
         lag(remote.lag_bytes, remote.lag_ms),
         known(remote.unsaved_ms.map(duration)),
+        known_size(remote.history_bytes),
         if remote.held { "the leader waits for the store" } else { "" }.to_owned(),
     ]
 }
@@ -207,7 +257,13 @@ mod tests {
     #[test]
     fn a_sum_with_an_unknown_part_is_unknown() {
         let [read, unread] = [read(), unread()].map(|facts| Some(Remote::new(&facts)));
+        let (deleted_topics, deleted_bytes, snapshot_bytes) = (2, 60, 40);
+        let costs =
+            StoreCosts { deleted_topics, deleted_bytes, snapshot_bytes, ..Default::default() };
+        let history =
+            "1000 B, of which 60 B is history (60 B in 2 deleted topics), upload lag none";
         for (parts, expected) in [
+            ([read, Some(Remote::of_keeper(&costs))], Some(history)),
             ([read, read], Some("1.8 KiB, upload lag none")),
             ([read, unread], Some("size unknown, upload lag ? for 5 s")),
             ([None, read], Some("size unknown, upload lag ?")),

@@ -48,6 +48,7 @@ const RIGHTS: &[(&str, [&str; 4])] = &[
     ("topic create", ["CREATE and DESCRIBE", "", "", "CREATE"]),
     ("topic delete", ["DELETE", "", "", ""]),
     ("topic skip-damage", ["DELETE", "", "", ""]),
+    ("topic purge", ["", "", "", "DESCRIBE and ALTER"]),
     ("topic reclaim", ["DESCRIBE", "", "", "ALTER"]),
     ("topic move", ["DESCRIBE", "", "", "ALTER"]),
     ("topic grow", ["ALTER", "", "", ""]),

@@ -108,11 +108,20 @@ pub struct Summary {
 
 /// What the object store has of partitions that this broker leads. A figure is `None` while the
 /// remote manifest of one partition is unread.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct RemoteLogs {
     /// Of the same partitions on this broker's disks.
     pub local_bytes: u64,
+    /// Of their current records.
     pub bytes: Option<u64>,
+    /// Of all objects, and of those that only the history needs. The keeper adds the deleted topics
+    /// and the snapshots of the metadata.
+    pub stored_bytes: Option<u64>,
+    pub history_bytes: Option<u64>,
+    /// Only on the keeper: the deleted topics that the store keeps.
+    pub deleted_topics: u64,
+    pub deleted_bytes: u64,
     pub objects: Option<u64>,
     /// What is due for upload, and the longest wait.
     pub lag_bytes: Option<u64>,
@@ -125,6 +134,10 @@ impl RemoteLogs {
     pub(crate) const EMPTY: RemoteLogs = RemoteLogs {
         local_bytes: 0,
         bytes: Some(0),
+        stored_bytes: Some(0),
+        history_bytes: Some(0),
+        deleted_topics: 0,
+        deleted_bytes: 0,
         objects: Some(0),
         lag_bytes: Some(0),
         lag_ms: 0,
@@ -132,9 +145,12 @@ impl RemoteLogs {
     };
 
     pub(crate) fn add(&mut self, local_bytes: u64, facts: &RemoteFacts) {
-        let plus = |sum: Option<u64>, more: u64| facts.end.and(sum).map(|sum| sum + more);
+        let plus =
+            |sum: Option<u64>, more: u64| facts.end.and(sum).map(|sum| sum.saturating_add(more));
         self.local_bytes += local_bytes;
         self.bytes = plus(self.bytes, facts.bytes);
+        self.stored_bytes = plus(self.stored_bytes, facts.stored_bytes);
+        self.history_bytes = plus(self.history_bytes, facts.history_bytes);
         self.objects = plus(self.objects, facts.objects);
         self.lag_bytes = plus(self.lag_bytes, facts.lag_bytes);
         self.lag_ms = self.lag_ms.max(facts.lag_ms);

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use corelog_core::remote::catalog::Costs;
 use corelog_core::remote::store::{Outage, StoreError};
 
 use crate::report::RemoteLogs;
@@ -14,6 +15,9 @@ static COUNTS: Mutex<BTreeMap<&'static str, Counts>> = Mutex::new(BTreeMap::new(
 
 /// The age of the oldest admin change that no backup has.
 pub static UNSAVED_METADATA_MS: AtomicU64 = AtomicU64::new(0);
+
+/// What the catalog has last reported.
+static COSTS: Mutex<Option<Costs>> = Mutex::new(None);
 
 /// The finished requests of one operation.
 #[derive(Default)]
@@ -50,10 +54,28 @@ pub(crate) fn counts() -> MutexGuard<'static, BTreeMap<&'static str, Counts>> {
     COUNTS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// Publishes what the store holds besides live topics.
+pub fn set_costs(costs: Costs) {
+    *COSTS.lock().unwrap_or_else(PoisonError::into_inner) = Some(costs);
+}
+
+/// All zeros, except on the keeper.
+pub fn costs() -> Costs {
+    COSTS.lock().unwrap_or_else(PoisonError::into_inner).unwrap_or_default()
+}
+
 /// A broker's figures before its logs are added; `None` if it has never asked a store.
 pub(crate) fn without_logs() -> Option<RemoteLogs> {
     let unsaved_ms = UNSAVED_METADATA_MS.load(Ordering::Relaxed);
-    (!counts().is_empty()).then_some(RemoteLogs { unsaved_ms, ..RemoteLogs::EMPTY })
+    let Costs { deleted_topics, deleted_bytes, snapshot_bytes, old_snapshot_bytes } = costs();
+    (!counts().is_empty()).then_some(RemoteLogs {
+        stored_bytes: Some(deleted_bytes.saturating_add(snapshot_bytes)),
+        history_bytes: Some(deleted_bytes.saturating_add(old_snapshot_bytes)),
+        deleted_topics,
+        deleted_bytes,
+        unsaved_ms,
+        ..RemoteLogs::EMPTY
+    })
 }
 
 fn cause(outage: Outage) -> &'static str {

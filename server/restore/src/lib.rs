@@ -6,6 +6,7 @@
 mod error;
 pub mod host;
 mod jobs;
+pub mod listing;
 pub mod order;
 mod plan;
 pub mod report;

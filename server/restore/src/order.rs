@@ -3,6 +3,8 @@
 use corelog_metadata::acl::Operation;
 use serde::{Deserialize, Serialize};
 
+use crate::listing::PurgeOrder;
+
 /// A command's request, which it repeats until the answer is final.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -34,6 +36,10 @@ pub enum Task {
     Cluster,
     /// Restores one topic of this cluster.
     Topic(TopicOrder),
+    /// Lists what can be restored of the topics with a name, or of all.
+    History(Option<String>),
+    /// Deletes the history of topics.
+    Purge(PurgeOrder),
 }
 
 /// Which topic comes back, and how.
@@ -71,6 +77,8 @@ impl Order {
     /// The rights on the cluster that its sender needs, besides Describe.
     pub(crate) fn rights(&self) -> &'static [Operation] {
         match &self.task {
+            Task::History(_) => &[Operation::DescribeConfigs],
+            Task::Purge(_) => &[Operation::Alter],
             // A restore reveals deleted records.
             Task::Cluster | Task::Topic(_) => &[Operation::Alter, Operation::AlterConfigs],
         }
@@ -79,6 +87,10 @@ impl Order {
     pub(crate) fn lane(&self) -> Lane {
         match &self.task {
             _ if self.dry_run => Lane::Read,
+            Task::History(_) => Lane::Read,
+            Task::Purge(PurgeOrder { name, id, .. }) => {
+                Lane::Named(format!("purge {name:?} {id:?}"))
+            }
             Task::Cluster => Lane::Cluster,
             Task::Topic(topic) => Lane::Named(format!("topic {}", topic.name)),
         }
@@ -90,6 +102,12 @@ impl Order {
         let as_of = self.as_of_ms.map(|ms| format!(", as-of=@{ms}")).unwrap_or_default();
         Some(match &self.task {
             _ if self.dry_run => return None,
+            Task::History(_) => return None,
+            Task::Purge(PurgeOrder { name, id, .. }) => {
+                let name = name.as_ref().map(|name| format!(", topic={name:?}"));
+                let id = id.as_ref().map(|id| format!(", id={id:?}")).unwrap_or_default();
+                format!("ordered a purge of the history{}{id}", name.unwrap_or_default())
+            }
             Task::Cluster => format!(
                 "ordered a restore of the cluster, take-over={take_over}, \
                  skip-damaged={skip_damaged}{as_of}"

@@ -16,7 +16,7 @@ use corelog_core::metadata::{Command, Outcome};
 use corelog_core::remote::catalog::{Catalog, Input, Output, Problem, Settings, encode_snapshot};
 use corelog_drive::{ObjectStore, random_id};
 use corelog_metrics::monitor::Monitor;
-use corelog_metrics::store::UNSAVED_METADATA_MS;
+use corelog_metrics::store::{UNSAVED_METADATA_MS, set_costs};
 use corelog_security::clock::now_ms;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -140,6 +140,7 @@ impl Host {
     /// Publishes the gate and the findings, and logs their changes.
     fn report(&self, catalog: &Catalog) {
         UNSAVED_METADATA_MS.store(catalog.unsaved_ms(self.now()), Ordering::Relaxed);
+        set_costs(catalog.costs());
         let mut problems = catalog.problems();
         if catalog.is_open() && self.store.is_versioned() {
             problems.push(Problem::Versioned);
@@ -156,7 +157,7 @@ impl Host {
         for new in findings.iter().filter(|new| before.iter().all(|old| old.remedy != new.remedy)) {
             tracing::warn!("{}; {}", new.problem, new.remedy);
         }
-        let is_sound = |all: &[Finding]| all.len() <= usize::from(self.store.is_versioned());
+        let is_sound = |all: &[Finding]| !all.iter().any(|one| one.is_fault);
         if catalog.is_open() && (!was_open || (is_sound(&findings) && !is_sound(&before))) {
             tracing::info!("the remote store {} is ready", self.store.url());
         }

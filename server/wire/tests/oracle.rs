@@ -111,6 +111,8 @@ const OURS: &[&str] = &[
     "write_us",
     "traffic",
     "is_catching_up",
+    "stored_bytes",
+    "history_bytes",
     // Of versions that the oracle does not have.
     "transaction_version",
     "is_cordoned",

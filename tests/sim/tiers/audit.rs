@@ -1,7 +1,7 @@
 //! The checks T1 to T6 of `docs/design/simulator.md`, after each turn of a shard and each change of
 //! the store.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -20,6 +20,7 @@ use corelog_core::remote::manifest::RemoteManifest;
 use corelog_core::remote::memory::MemoryStore;
 use corelog_core::remote::store::Operation;
 use corelog_core::replica::Role;
+use corelog_core::settings::cluster::reads_history;
 use corelog_core::tiered::{self, ENABLE};
 
 use super::history::History;
@@ -96,6 +97,8 @@ pub(super) struct Audit {
     pub(super) histories: BTreeMap<TopicPartition, History>,
     replicas: BTreeMap<(BrokerId, ShardId, TopicPartition), Replica>,
     parsed: Parsed,
+    /// The keys that were listed when their topics were deleted.
+    of_deleted_topics: BTreeSet<String>,
 }
 
 fn wall(env: &Env) -> i64 {
@@ -246,6 +249,14 @@ impl Audit {
             return;
         }
         self.image = image.clone();
+        for (partition, history) in &self.histories {
+            let is_deleted = image.topic_by_id(partition.topic).is_none() && reads_history(image);
+            if let Some(listing) = history.listing.as_ref().filter(|_| is_deleted) {
+                let objects = listing.manifest.log.objects.iter();
+                self.of_deleted_topics
+                    .extend(objects.map(|one| keys::object(*partition, one.name)));
+            }
+        }
         self.histories.retain(|partition, _| image.topic_by_id(partition.topic).is_some());
         for topic in image.topics().filter(|topic| *topic.name != *TRANSACTION_STATE) {
             for partition in topic.partitions_from(0) {
@@ -337,17 +348,30 @@ impl Audit {
         })
     }
 
-    /// T6: an object of a deleted topic, or a redundant unlisted one of an earlier leader.
-    pub(super) fn leftover(&self, store: &MemoryStore) -> Option<String> {
+    /// T6: an object of a deleted topic whose keep time is over, or a redundant unlisted one of an
+    /// earlier leader. With `keeps_topics` no keep time is over, and no such object may have gone.
+    pub(super) fn leftover(&self, store: &MemoryStore, keeps_topics: bool) -> Option<String> {
         if let Some(topic) = tiered::deleted(&self.image).next() {
             return Some(format!("the deletion of {topic} is still in the metadata"));
         }
-        let is_deleted = |topic| self.image.topic_by_id(topic).is_none();
+        let records = store.objects.keys().filter_map(|key| match keys::parse(key)? {
+            Key::Kept(topic, _) if keeps_topics => Some(topic),
+            _ => None,
+        });
+        let kept = BTreeSet::from_iter(records);
+        let is_lost = |key: &&String| keeps_topics && !store.objects.contains_key(*key);
+        if let Some(key) = self.of_deleted_topics.iter().find(is_lost) {
+            return Some(format!("{key} of a deleted topic was not kept"));
+        }
+        let is_deleted = |topic| self.image.topic_by_id(topic).is_none() && !kept.contains(&topic);
         let is_left = |key: &&String| match keys::parse(key) {
-            Some(Key::Topic(topic)) => is_deleted(topic),
+            Some(Key::Topic(topic) | Key::Kept(topic, _)) => is_deleted(topic),
+            Some(Key::History(id, _)) => is_deleted(id.topic),
             Some(Key::Manifest(id)) => is_deleted(id.topic),
             Some(parsed @ (Key::Object(id, name) | Key::Page(id, name))) => {
-                let Some(history) = self.histories.get(&id) else { return true };
+                let Some(history) = self.histories.get(&id) else {
+                    return !kept.contains(&id.topic);
+                };
                 let listing = history.tiered().filter(|_| is_set(&history.configs, ENABLE));
                 listing.is_some_and(|one| {
                     name.epoch < one.manifest.claim.epoch
@@ -390,9 +414,11 @@ fn lag((log, role): (&Log, Role), history: &History, has_backups: bool) -> Optio
 fn check_snapshots(store: &MemoryStore) -> Check {
     let Some(bytes) = store.objects.get(keys::CLUSTER) else { return Ok(()) };
     let cluster = ClusterObject::decode(bytes).map_err(|why| format!("T3: cluster is {why:?}"))?;
-    for snapshot in cluster.snapshot.iter().chain(&cluster.previous) {
-        let bytes = store.objects.get(&keys::snapshot(snapshot));
-        if bytes.is_none_or(|bytes| snapshot.verify(bytes).is_err()) {
+    for snapshot in cluster.snapshots() {
+        let bytes = store.objects.get(&keys::snapshot(&snapshot));
+        // Each was verified while it was one of the newest two.
+        let is_new = [cluster.snapshot, cluster.previous].contains(&Some(snapshot));
+        if bytes.is_none_or(|bytes| is_new && snapshot.verify(bytes).is_err()) {
             return Err(format!("T3: {snapshot:?} is missing or damaged"));
         }
     }

@@ -58,6 +58,9 @@ pub(crate) struct Flight {
     is_awaited: bool,
 }
 
+/// A keep time that outlasts every seed, in task intervals.
+const ENDLESS_KEEP: u64 = 1_000_000;
+
 /// The part of a running broker that its shards do not have.
 #[derive(Debug)]
 struct Host {
@@ -104,7 +107,7 @@ impl Tiering {
             audit: Audit::default(),
             pace_ms,
             has_backups: rng.one_in(2),
-            keep_ms: pace_ms * Rng::stream(seed, "keep").pick(&[0, 10, 40, 1_000_000]),
+            keep_ms: pace_ms * Rng::stream(seed, "keep").pick(&[0, 10, 40, ENDLESS_KEEP]),
             rng,
         })
     }
@@ -298,7 +301,9 @@ impl Tiering {
                 None => self.audit.lag(node, self.has_backups),
             }
         });
-        why.or_else(|| self.audit.leftover(&self.store)).map(|why| format!("T6: {why}"))
+        let keeps_topics = self.has_backups && self.keep_ms >= self.pace_ms * ENDLESS_KEEP;
+        why.or_else(|| self.audit.leftover(&self.store, keeps_topics))
+            .map(|why| format!("T6: {why}"))
     }
 
     fn respond(&mut self, to: Sender, result: StoreResult, delay: u64, env: &mut Env) {

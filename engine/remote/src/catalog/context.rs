@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use corelog_base::id::{EffectId, Instant, Now};
+use corelog_base::id::{AgingTime, EffectId, Instant, Now, Timestamp};
+use corelog_base::steady_time::SteadyTime;
 use corelog_metadata::metadata::Image;
 use corelog_metadata::metadata::record::BrokerId;
+use corelog_metadata::settings::cluster::finalized_level;
 use corelog_metadata::tiered;
 
 use super::problem::Problem;
@@ -101,6 +103,14 @@ pub(super) struct Context {
     pub(super) seed: u128,
     /// The marks that this run has committed, in order. The image may not have them yet.
     pub(super) marks: Vec<u64>,
+    /// On the keeper: the store's generation, and how long it keeps what is deleted now.
+    pub(super) generation: u32,
+    pub(super) keep_ms: u64,
+    /// The wall clock when the previous image and the present one took effect.
+    pub(super) image_times: [Timestamp; 2],
+    clock: SteadyTime,
+    /// `None` until `cluster` has been read.
+    time: Option<AgingTime>,
     requests: u64,
 }
 
@@ -113,8 +123,30 @@ impl Context {
             outputs: Vec::new(),
             seed,
             marks: Vec::new(),
+            generation: 0,
+            keep_ms: 0,
+            image_times: [Timestamp(0); 2],
+            clock: SteadyTime::default(),
+            time: None,
             requests: 0,
         }
+    }
+
+    /// Follows the clock. At a start, whatever it is beyond `plausible` counts as a jump.
+    pub(super) fn read_clock(&mut self, plausible: Timestamp) {
+        let running_ms = self.now.instant.ms_since(Instant(0));
+        self.clock.was(Timestamp(plausible.0.saturating_sub_unsigned(running_ms)));
+        self.time = Some(self.clock.at(self.now));
+    }
+
+    /// Whether so long has passed since a time, without the clock's recent jumps.
+    pub(super) fn has_passed(&self, since: Timestamp, ms: u64) -> bool {
+        let due = Timestamp(since.0.saturating_add_unsigned(ms));
+        self.time.is_some_and(|time| time.for_delay(ms) >= due)
+    }
+
+    pub(super) fn has_backups(&self) -> bool {
+        self.settings.backup_interval_ms.is_some()
     }
 
     pub(super) fn request(&mut self, output: impl FnOnce(EffectId) -> Output) -> EffectId {
@@ -179,8 +211,9 @@ impl Context {
     }
 
     /// The metadata that decide what this broker does about `cluster`.
-    pub(super) fn standing(&self) -> (String, bool, bool) {
-        (self.owner().to_owned(), self.has_claimed(), self.is_keeper())
+    pub(super) fn standing(&self) -> (String, bool, bool, i16) {
+        let level = finalized_level(&self.image);
+        (self.owner().to_owned(), self.has_claimed(), self.is_keeper(), level)
     }
 }
 

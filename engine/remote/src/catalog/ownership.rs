@@ -5,8 +5,8 @@ use corelog_base::id::{EffectId, Instant, TopicId};
 use corelog_metadata::tiered;
 
 use super::context::{CLAIMED, Context, Output, Task};
-use super::marks;
 use super::problem::Problem;
+use super::{backups, marks};
 use crate::cluster::{ClusterObject, Revision, SnapshotRef};
 use crate::frame::Malformed;
 use crate::keys;
@@ -117,7 +117,11 @@ impl Ownership {
         // The second condition holds once the interval has been shortened.
         let is_due =
             cx.now.instant >= self.renewal || self.renewal > cx.after(cx.settings.renew_ms());
-        let has_news = || publishable(cluster, progress).is_some() || has_old_defaults(cluster, cx);
+        let has_news = || {
+            publishable(cluster, progress).is_some()
+                || has_old_defaults(cluster, cx)
+                || backups::has_news(cluster, cx)
+        };
         progress.is_probed && cx.is_keeper() && (is_due || has_news())
     }
 
@@ -255,29 +259,34 @@ impl Ownership {
             Some(cluster) if self.must_write(cluster, progress, cx) => {
                 let mut next = cluster.clone();
                 if let Some(snapshot) = publishable(cluster, progress) {
-                    next.previous = next.snapshot.replace(snapshot);
+                    next.publish(snapshot, backups::keep_ms(cluster, cx));
                 }
                 self.write(next, mode, cx);
             }
             Some(_) => self.confirm_claim(cx),
             None if !self.is_new(cx) => self.task.succeed(),
             None if cx.owner().is_empty() => {
-                self.configure(tiered::OWNER, format!("{:032x}", cx.seed), cx)
+                self.configure(vec![(tiered::OWNER.into(), Some(format!("{:032x}", cx.seed)))], cx)
             }
             None => self.write(ClusterObject::default(), mode, cx),
         }
     }
 
+    /// Also notes that the store has backups, for the leaders that are started without them.
     fn confirm_claim(&mut self, cx: &mut Context) {
-        if cx.image.tiering_configs().contains_key(CLAIMED) {
+        let has_backups = self.owned(cx).is_some_and(|cluster| backups::exist(cluster, cx));
+        let wanted = [CLAIMED].into_iter().chain(has_backups.then_some(tiered::BACKED_UP));
+        let missing = wanted.filter(|name| !cx.image.tiering_configs().contains_key(*name));
+        let changes = Vec::from_iter(missing.map(|name| (name.into(), Some("true".into()))));
+        if changes.is_empty() {
             self.task.succeed();
         } else {
-            self.configure(CLAIMED, "true".to_owned(), cx);
+            self.configure(changes, cx);
         }
     }
 
-    fn configure(&mut self, name: &str, value: String, cx: &mut Context) {
-        let id = cx.request(|id| Output::Configure(id, vec![(name.to_owned(), Some(value))]));
+    fn configure(&mut self, changes: Vec<(String, Option<String>)>, cx: &mut Context) {
+        let id = cx.request(|id| Output::Configure(id, changes));
         self.task.wait(id, Step::Configure);
     }
 
@@ -300,6 +309,7 @@ impl Ownership {
         cluster.writes = cluster.writes.wrapping_add(1);
         (cluster.renewed, cluster.renew_ms) = (cx.now.wall, cx.settings.renew_ms());
         cluster.revision.offset = cluster.revision.offset.max(cx.image.version());
+        backups::update(&mut cluster, cx);
         if has_old_defaults(&cluster, cx) {
             cluster.defaults = cx.defaults();
         }
@@ -337,6 +347,7 @@ fn has_old_defaults(cluster: &ClusterObject, cx: &Context) -> bool {
 fn publishable(cluster: &ClusterObject, progress: Progress) -> Option<SnapshotRef> {
     progress.uploaded.filter(|new| {
         new.revision.generation == cluster.revision.generation
+            && new.revision >= cluster.dropped
             && cluster.snapshot.is_none_or(|old| old.revision < new.revision)
     })
 }

@@ -3,9 +3,12 @@
 use std::fmt;
 
 use corelog_base::id::TopicId;
+use corelog_metadata::settings::cluster::HISTORY_LEVEL;
 
 use crate::frame::Malformed;
 use crate::store::{Outage, StoreError, StoreResult};
+
+const NO_HISTORY: &str = "The backups keep no history, so a deletion cannot be undone";
 
 /// A finding about the store as a whole.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,13 +39,26 @@ pub enum Problem {
     Revived(String, String),
     /// The bucket keeps the earlier versions of its objects.
     Versioned,
+    /// The cluster lacks the feature level of the history, for this reason.
+    NoHistory(String),
+    /// An operator has lowered that level.
+    Lowered,
+    /// Backups are turned off, and their objects stay for up to so many hours.
+    Ended(u64),
+    /// The number of topics whose ended backups are overdue, and the first of them.
+    Leftovers(usize, TopicId),
+    /// The record of a deleted topic with this key is damaged.
+    DamagedRecord(String),
 }
 
 impl Problem {
     /// Whether uploads or backups suffer.
     #[must_use]
     pub fn is_fault(&self) -> bool {
-        !matches!(self, Problem::Unknown(..) | Problem::Versioned)
+        use Problem::{DamagedRecord, Ended, Leftovers, Lowered, NoHistory, Unknown, Versioned};
+        let is_about_history =
+            matches!(self, NoHistory(_) | Lowered | Ended(_) | Leftovers(..) | DamagedRecord(_));
+        !is_about_history && !matches!(self, Unknown(..) | Versioned)
     }
 
     pub(super) fn of(result: &StoreResult) -> Problem {
@@ -94,6 +110,18 @@ impl Problem {
             Problem::Versioned => "The bucket keeps replaced and deleted objects as versions, and \
                 some stores stop accepting an object that has 10,000 of them"
                 .into(),
+            Problem::NoHistory(why) => format!("{NO_HISTORY}: {why}"),
+            Problem::Lowered => format!("{NO_HISTORY}: corelog.version was lowered"),
+            Problem::Ended(hours) => format!(
+                "Backups are turned off, and their objects stay for up to {hours} h, with the \
+                 records that are deleted meanwhile"
+            ),
+            Problem::Leftovers(count, first) => {
+                format!("Ended backups have left the folders of topics: {count}, first {first}")
+            }
+            Problem::DamagedRecord(key) => {
+                format!("The remote object `{key}`, which keeps a deleted topic, is damaged")
+            }
         }
     }
 
@@ -138,6 +166,21 @@ impl Problem {
             }
             Problem::Versioned => "Make sure that a lifecycle rule expires noncurrent versions; \
                 brokers cannot see that rule"
+                .into(),
+            Problem::NoHistory(_) => {
+                "Upgrade and start every broker and controller; the history then begins".into()
+            }
+            Problem::Lowered => {
+                format!("Run `corelog feature upgrade corelog.version={HISTORY_LEVEL}`")
+            }
+            Problem::Ended(_) => "Set remote.log.backup.interval.ms on every node to resume them, \
+                or delete a topic's objects now with `corelog topic purge`"
+                .into(),
+            Problem::Leftovers(..) => "Check that their partitions have leaders, and that no node \
+                still has remote.log.backup.interval.ms"
+                .into(),
+            Problem::DamagedRecord(_) => "Put back a sound version, restore the topic with \
+                --skip-damaged, or delete it for good with `corelog topic purge`"
                 .into(),
         }
     }

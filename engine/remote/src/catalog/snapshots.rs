@@ -1,5 +1,6 @@
-//! Uploads metadata snapshots for `cluster` to name, and deletes the old ones.
+//! Uploads metadata snapshots for `cluster` to name, and deletes those that it no longer names.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -8,7 +9,7 @@ use corelog_base::id::{EffectId, Instant, LeaderEpoch, Offset, Timestamp};
 use corelog_metadata::metadata::Image;
 use corelog_metadata::metadata::snapshot::Snapshot;
 
-use super::context::{Context, Output, Task};
+use super::context::{Context, KEYS, Output, Task};
 use super::marks;
 use super::problem::Problem;
 use super::topics::is_same;
@@ -29,8 +30,15 @@ pub fn encode_snapshot(image: &Image, timestamp: Timestamp) -> Result<Bytes, Str
 enum Step {
     Encode(Revision, Timestamp),
     Upload(SnapshotRef),
-    List(Revision),
-    Delete,
+    List,
+    /// With the key after which the listing goes on.
+    Delete(Option<String>),
+}
+
+#[derive(Clone, Debug, Default)]
+struct Named {
+    floor: Revision,
+    snapshots: Vec<SnapshotRef>,
 }
 
 #[derive(Debug, Default)]
@@ -42,8 +50,10 @@ pub(super) struct Snapshots {
     unsaved_since: Option<Instant>,
     began: Option<Instant>,
     uploaded: Option<SnapshotRef>,
-    /// The deletion of the snapshots below this revision has been tried.
-    cleaned: Revision,
+    /// The floor and the named snapshots at the last look, and at the start of the last cleaning.
+    /// No delayed write of `cluster` can name another snapshot below that floor.
+    seen: Option<Named>,
+    cleaned: Named,
 }
 
 impl Snapshots {
@@ -60,7 +70,9 @@ impl Snapshots {
     }
 
     pub(super) fn poll(&mut self, cluster: &ClusterObject, cx: &mut Context) {
+        self.clean(cluster, cx);
         let Some(interval_ms) = cx.settings.backup_interval_ms else { return };
+        self.uploaded.take_if(|own| own.revision < cluster.dropped);
         let before = self.compared.replace(cx.image.clone());
         if before.is_none_or(|old| {
             old.version() != cx.image.version() && has_admin_change(&old, &cx.image)
@@ -84,17 +96,29 @@ impl Snapshots {
         let is_due = (!has(self.changed)
             && is_after(interval_ms.min(cx.settings.settle_ms * TICKS_APART)))
             || (!has(cx.image.topics_version()) && is_after(interval_ms));
-        if let Some(kept) = cluster.previous.filter(|kept| kept.revision > self.cleaned) {
-            // Revisions only rise, so no delayed write of `cluster` can name an older snapshot.
-            self.cleaned = kept.revision;
-            self.task.wait(cx.list(keys::SNAPSHOTS, None), Step::List(kept.revision));
-        } else if is_due {
+        if is_due && at(cx.image.version()) >= cluster.dropped {
             let (image, step) =
                 (cx.image.clone(), Step::Encode(at(cx.image.version()), cx.now.wall));
             self.began = Some(cx.now.instant);
             self.task.wait(cx.request(|id| Output::Encode(id, image)), step);
         } else if has(self.changed) {
             self.task.succeed();
+        }
+    }
+
+    /// Lists the snapshots at this keeper's start, and whenever `cluster` has let go of one.
+    fn clean(&mut self, cluster: &ClusterObject, cx: &mut Context) {
+        let is_seen = |seen: &Named| cluster.snapshots().eq(seen.snapshots.iter().copied());
+        if !self.task.is_ready(cx) || self.seen.as_ref().is_some_and(is_seen) {
+            return;
+        }
+        let now =
+            Named { floor: cluster.snapshot_floor(), snapshots: cluster.snapshots().collect() };
+        let before = self.seen.replace(now.clone());
+        let has_lost = |old: Named| old.snapshots.iter().any(|one| !now.snapshots.contains(one));
+        if now.floor > Revision::default() && before.is_none_or(has_lost) {
+            self.cleaned = now;
+            self.task.wait(cx.list(keys::SNAPSHOTS, None), Step::List);
         }
     }
 
@@ -123,15 +147,32 @@ impl Snapshots {
                 self.task.succeed();
             }
             (Some(Step::Upload(_)), Err(_)) => self.task.fail(Problem::of(result), cx),
-            (Some(Step::List(kept)), Ok(Response::Objects(listed))) => {
-                let mut old = Vec::from_iter(listed.iter().map(|(key, _)| key.clone()));
-                old.retain(|key| matches!(keys::parse(key), Some(Key::Snapshot(at)) if at < kept));
-                if !old.is_empty() {
-                    self.task.wait(cx.delete(old), Step::Delete);
-                }
+            (Some(Step::List), Ok(Response::Objects(listed))) => self.on_listed(listed, cx),
+            (Some(Step::Delete(Some(after))), Ok(_)) => {
+                self.task.wait(cx.list(keys::SNAPSHOTS, Some(after)), Step::List);
             }
-            // A failed deletion is repeated after the next snapshot.
+            // With backups, the next cleaning makes up for it, and no upload has to wait.
+            (Some(Step::List | Step::Delete(_)), Err(_)) if !cx.has_backups() => {
+                self.seen = None;
+                self.task.pause(cx.after(cx.settings.check_ms));
+            }
             _ => {}
+        }
+    }
+
+    fn on_listed(&mut self, listed: &[(String, u64)], cx: &mut Context) {
+        let Named { floor, snapshots } = &self.cleaned;
+        let named = BTreeSet::from_iter(snapshots.iter().map(keys::snapshot));
+        let mut old = Vec::from_iter(listed.iter().map(|(key, _)| key.clone()));
+        let after = old.last().filter(|_| listed.len() >= KEYS).cloned();
+        old.retain(|key| {
+            matches!(keys::parse(key), Some(Key::Snapshot(at)) if at < *floor)
+                && !named.contains(key)
+        });
+        if !old.is_empty() {
+            self.task.wait(cx.delete(old), Step::Delete(after));
+        } else if after.is_some() {
+            self.task.wait(cx.list(keys::SNAPSHOTS, after), Step::List);
         }
     }
 }

@@ -1,56 +1,67 @@
-//! Flags deleted topics, removes their prefixes, and reports prefixes that have no topic.
+//! Flags deleted topics, removes their prefixes in time, and reports prefixes that have no topic.
 //!
-//! A prefix is removed only if `cluster` has named this owner after the flag existed. A restore
-//! takes `cluster` before it lists the flags, so it never restores a prefix that is being removed.
+//! A prefix is removed only if `cluster` has named this owner after the flag existed, and no record
+//! kept the prefix. A restore takes `cluster` before it lists the flags and the records, so it never
+//! restores a prefix that is being removed.
+//!
+//! All requests form one sequence, so nothing changes the sets below while one is in flight.
+
+mod audit;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use bytes::Bytes;
 use corelog_base::id::{EffectId, Instant, TopicId};
-use corelog_metadata::tiered::{self, grace};
+use corelog_metadata::metadata::Image;
+use corelog_metadata::tiered::{self, purge, restores};
 
+use self::audit::{Audit, Findings};
 use super::context::{Context, KEYS, Output, Task};
-use super::marks;
-use super::probe::is_abandoned;
+use super::deletion::{Deletion, Progress};
+use super::kept::{Kept, Name};
 use super::problem::Problem;
+use super::topics::needs_object;
+use super::{marks, purges};
 use crate::cluster::ClusterObject;
 use crate::keys::{self, Key};
-use crate::store::{Operation, PutMode, Response, StoreError, StoreResult};
+use crate::store::{Response, StoreError, StoreResult};
 
 /// The configs that one change removes.
 const FORGOTTEN_AT_ONCE: usize = 100;
 
 #[derive(Debug)]
 enum Step {
-    Flag(TopicId),
+    Deletion(TopicId),
     Forget,
     Confirm,
     List(TopicId),
     /// With the last key.
     Delete(Option<String>),
     DeleteLitter(usize),
-    AuditFolders,
-    AuditFlags(Findings),
-    AuditProbes,
-}
-
-#[derive(Debug, Default)]
-struct Findings {
-    unknown: BTreeSet<TopicId>,
-    /// Existing topics with this owner's flag, and their names.
-    revived: BTreeMap<TopicId, String>,
+    ReadRecord(Name),
+    ListLeftover(TopicId),
+    Audit(Box<Audit>),
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Sweeper {
     task: Task<Step>,
-    /// The image version that was last searched for deletions.
-    version: u64,
+    /// The image that was last searched for deletions.
+    compared: Option<Arc<Image>>,
     /// The deletions of that image. Each passes through `unflagged`, then `obsolete`.
     noted: BTreeSet<TopicId>,
-    unflagged: BTreeSet<TopicId>,
-    /// The cluster configs to remove: those of flagged deletions, and of ended grace periods.
+    unflagged: BTreeMap<TopicId, Deletion>,
+    /// The cluster configs to remove: those of flagged deletions, of finished purges, of ended
+    /// grace periods, and of ended backups.
     obsolete: Vec<String>,
+    kept: Kept,
+    next_expiry: Instant,
+    /// The number of the kept topics, and their bytes.
+    totals: (u64, u64),
+    /// The topics that are doomed once their records, which are litter, have been deleted.
+    expiring: BTreeSet<TopicId>,
+    /// The purges of deleted topics that an audit has taken up, with their numbers.
+    purging: BTreeMap<TopicId, u64>,
     /// The prefixes and the single objects to remove.
     doomed: BTreeSet<TopicId>,
     litter: BTreeSet<String>,
@@ -62,65 +73,138 @@ pub(super) struct Sweeper {
     /// `None` before this keeper's first audit.
     next_audit: Option<Instant>,
     findings: Findings,
+    /// Whether backups have ended, and their keep time has passed.
+    are_backups_over: bool,
+    /// The audits that have found folders of such backups.
+    leftover_audits: u32,
+    /// Those folders that are to be listed, each with the last listed key; and the clean ones.
+    unlisted: BTreeMap<TopicId, Option<String>>,
+    cleared: BTreeSet<TopicId>,
 }
 
 impl Sweeper {
     pub(super) fn problems(&self, cx: &Context) -> Vec<Problem> {
-        let Findings { unknown, revived } = &self.findings;
-        let unknown = unknown.first().map(|first| Problem::Unknown(unknown.len(), *first));
-        let revived = revived
-            .first_key_value()
-            .map(|(id, name)| Problem::Revived(name.clone(), keys::deleted(*id, cx.owner())));
-        [self.task.problem(), revived, unknown].into_iter().flatten().collect()
+        let own = [self.task.problem(), self.kept.problem()];
+        own.into_iter().chain(self.findings.problems(cx)).flatten().collect()
     }
 
-    pub(super) fn poll(&mut self, cx: &mut Context) {
-        if std::mem::replace(&mut self.version, cx.image.version()) != self.version {
+    /// The number of the deleted topics that the store keeps, and their bytes.
+    pub(super) fn totals(&self) -> (u64, u64) {
+        self.totals
+    }
+
+    pub(super) fn poll(&mut self, are_backups_over: bool, cx: &mut Context) {
+        if self.compared.as_ref().is_none_or(|old| old.version() != cx.image.version()) {
             self.note_deletions(cx);
         }
         if !self.task.is_ready(cx) {
             return;
         }
-        let unflagged = self.unflagged.first().filter(|_| self.obsolete.len() < FORGOTTEN_AT_ONCE);
+        if std::mem::replace(&mut self.are_backups_over, are_backups_over) != are_backups_over {
+            self.cleared.clear();
+            self.hasten_audit(cx.now.instant);
+        }
+        if cx.now.instant >= self.next_expiry {
+            self.expire(cx);
+        }
+        match self.next_request(cx) {
+            Some((id, step)) => self.task.wait(id, step),
+            None => self.task.succeed(),
+        }
+    }
+
+    fn next_request(&mut self, cx: &mut Context) -> Option<(EffectId, Step)> {
+        let unflagged =
+            self.unflagged.first_key_value().filter(|_| self.obsolete.len() < FORGOTTEN_AT_ONCE);
         let has_removals = !self.doomed.is_empty() || !self.litter.is_empty();
-        let (id, step) = if let Some(&topic) = unflagged {
-            let key = keys::deleted(topic, cx.owner());
-            (cx.put(key, Bytes::from_static(b"deleted\n"), PutMode::Immutable), Step::Flag(topic))
+        Some(if let Some((&topic, deletion)) = unflagged {
+            (deletion.request(cx), Step::Deletion(topic))
         } else if !self.obsolete.is_empty() {
             let names = self.obsolete.iter().take(FORGOTTEN_AT_ONCE);
             let changes = names.map(|name| (name.clone(), None)).collect();
             (cx.request(|id| Output::Configure(id, changes)), Step::Forget)
+        } else if let Some((&topic, after)) = self.unlisted.first_key_value() {
+            (cx.list(&topic.to_string(), after.clone()), Step::ListLeftover(topic))
         } else if has_removals && !self.is_confirmed {
             (cx.get(keys::CLUSTER.to_owned()), Step::Confirm)
         } else if !self.litter.is_empty() {
+            // A topic may have been tiered since its object became litter.
+            let is_needed = |key: &&String| {
+                matches!(keys::parse(key), Some(Key::Topic(id))
+                    if cx.image.topic_by_id(id).is_some_and(|topic| needs_object(topic, cx)))
+            };
             let count = self.litter.len().min(KEYS);
-            (
-                cx.delete(self.litter.iter().take(count).cloned().collect()),
-                Step::DeleteLitter(count),
-            )
+            let some = self.litter.iter().take(count).filter(|key| !is_needed(key));
+            let some = some.cloned().collect();
+            (cx.delete(some), Step::DeleteLitter(count))
         } else if let Some(&topic) = self.doomed.first() {
             let folder = topic.to_string();
             let after = self.swept.take().filter(|key| key.starts_with(&folder));
             (cx.list(&folder, after), Step::List(topic))
         } else if self.next_audit.is_none_or(|due| cx.now.instant >= due) {
-            (
-                cx.request(|id| Output::Store(id, Operation::Folders(String::new()))),
-                Step::AuditFolders,
-            )
+            let (id, audit) = Audit::begin(self.due_purges(cx), cx);
+            (id, Step::Audit(audit))
         } else {
-            return self.task.succeed();
-        };
-        self.task.wait(id, step);
+            let name = self.kept.next_unread()?.clone();
+            (cx.get(name.1.clone()), Step::ReadRecord(name))
+        })
+    }
+
+    fn hasten_audit(&mut self, due: Instant) {
+        self.next_audit = self.next_audit.min(Some(due));
     }
 
     fn note_deletions(&mut self, cx: &Context) {
+        let before = self.compared.replace(cx.image.clone());
         let exists = |id: &TopicId| cx.image.topic_by_id(*id).is_some();
         // A restore may have created a deleted id again.
         let deleted: BTreeSet<_> = tiered::deleted(&cx.image).filter(|id| !exists(id)).collect();
-        self.unflagged.extend(deleted.difference(&self.noted));
-        self.findings.unknown.retain(|id| !exists(id) && !deleted.contains(id));
-        self.findings.revived.retain(|id, _| exists(id));
+        for &id in deleted.difference(&self.noted) {
+            let last = before.as_ref().and_then(|image| image.topic_by_id(id));
+            let deletion = || Deletion::new(id, last.map(Arc::as_ref), cx);
+            self.unflagged.entry(id).or_insert_with(deletion);
+        }
         self.noted = deleted;
+        self.findings.update(&self.noted, cx);
+        self.purging.retain(|topic, _| purge::pending(&cx.image, *topic).is_some());
+    }
+
+    /// Whether a topic is deleted, and its deletion is in the store.
+    fn is_gone(&self, topic: TopicId, cx: &Context) -> bool {
+        cx.image.topic_by_id(topic).is_none()
+            && !self.noted.contains(&topic)
+            && !self.unflagged.contains_key(&topic)
+    }
+
+    /// The purges of deleted topics that no audit has taken up.
+    fn due_purges(&self, cx: &Context) -> BTreeMap<TopicId, u64> {
+        let gone = purge::all(&cx.image).filter(|(topic, _)| self.is_gone(*topic, cx));
+        let latest = gone.filter_map(|(id, _)| Some((id, purge::pending(&cx.image, id)?)));
+        latest.filter(|(topic, number)| self.purging.get(topic) != Some(number)).collect()
+    }
+
+    fn expire(&mut self, cx: &Context) {
+        self.next_expiry = cx.after(cx.settings.settle_ms);
+        self.totals = self.kept.totals(cx);
+        for (topic, key) in self.kept.expired(cx) {
+            if cx.image.topic_by_id(topic).is_some() {
+                self.discard(key);
+            } else if self.is_gone(topic, cx) && !restores::is_source(&cx.image, topic) {
+                self.expiring.insert(topic);
+                self.discard(key);
+            }
+        }
+        if !self.due_purges(cx).is_empty() {
+            self.hasten_audit(cx.now.instant);
+        }
+    }
+
+    fn discard(&mut self, key: String) {
+        self.is_confirmed &= !self.litter.insert(key);
+    }
+
+    fn doom(&mut self, topic: TopicId) {
+        self.is_confirmed &= !self.doomed.insert(topic);
     }
 
     pub(super) fn on_configured(
@@ -139,13 +223,7 @@ impl Sweeper {
     pub(super) fn on_stored(&mut self, id: EffectId, result: &StoreResult, cx: &mut Context) {
         let Some(step) = self.task.take(id) else { return };
         match (step, result) {
-            (Step::Flag(topic), Ok(_)) => {
-                self.unflagged.remove(&topic);
-                self.obsolete.push(tiered::deleted_key(topic));
-                self.doomed.insert(topic);
-                self.is_confirmed = false;
-                self.task.succeed();
-            }
+            (Step::Deletion(topic), _) => self.on_deletion(topic, result, cx),
             (Step::Confirm, Ok(Response::Object(bytes, _))) => match ClusterObject::decode(bytes) {
                 Ok(cluster) if cluster.owner == cx.owner() && marks::is_own(cluster.mark, cx) => {
                     self.is_confirmed = true;
@@ -158,6 +236,9 @@ impl Sweeper {
             }
             (Step::List(topic), Ok(Response::Objects(listed))) if listed.is_empty() => {
                 self.doomed.remove(&topic);
+                if let Some(&number) = self.purging.get(&topic) {
+                    self.obsolete.extend(purges::configs((topic, number), cx));
+                }
             }
             (Step::List(_), Ok(Response::Objects(listed))) => {
                 let all = Vec::from_iter(listed.iter().map(|(key, _)| key.clone()));
@@ -166,57 +247,65 @@ impl Sweeper {
             }
             (Step::Delete(last), Ok(_)) => {
                 self.swept = last;
-                // A leader that has not seen the deletion may still be uploading.
-                self.next_audit = self.next_audit.min(Some(cx.after(cx.settings.check_ms)));
                 self.task.succeed();
             }
-            (Step::DeleteLitter(count), Ok(_)) => {
-                (0..count).for_each(|_| _ = self.litter.pop_first())
+            (Step::DeleteLitter(count), Ok(_)) => (0..count).for_each(|_| self.on_discarded()),
+            (Step::ReadRecord(name), _) => match self.kept.on_read(name, result, cx) {
+                true => self.task.succeed(),
+                false => self.task.fail(Problem::of(result), cx),
+            },
+            (Step::ListLeftover(topic), Ok(Response::Objects(listed))) => {
+                self.on_leftover(topic, listed);
             }
-            (Step::AuditFolders, Ok(Response::Folders(names))) => {
-                let unknown = names.iter().filter_map(|name| TopicId::parse(name)).collect();
-                let findings = Findings { unknown, ..Findings::default() };
-                self.task.wait(cx.list(keys::DELETED, None), Step::AuditFlags(findings));
-            }
-            (Step::AuditFlags(findings), Ok(Response::Objects(flags))) => {
-                self.audit_flags(findings, flags, cx)
-            }
-            (Step::AuditProbes, Ok(Response::Objects(probes))) => self.end_audit(probes, cx),
+            (Step::Audit(audit), Ok(response)) => self.on_audit(audit, response, cx),
             _ => self.task.fail(Problem::of(result), cx),
         }
     }
 
-    fn audit_flags(&mut self, mut findings: Findings, flags: &[(String, u64)], cx: &mut Context) {
-        self.is_confirmed = false;
-        for (key, _) in flags {
-            let Some(Key::Deleted(id, owner)) = keys::parse(key) else { continue };
-            let has_folder = findings.unknown.remove(&id);
-            match cx.image.topic_by_id(id) {
-                None => self.doomed.extend(has_folder.then_some(id)),
-                // The previous owner has deleted its topic after the restore.
-                Some(_) if owner != cx.owner() => _ = self.litter.insert(key.clone()),
-                Some(topic) => _ = findings.revived.insert(id, topic.name.to_string()),
+    fn on_deletion(&mut self, topic: TopicId, result: &StoreResult, cx: &Context) {
+        let deletion = self.unflagged.get_mut(&topic).expect("it stays until it is flagged");
+        match deletion.on_stored(result, &mut self.kept, cx) {
+            Progress::Failed => return self.task.fail(Problem::of(result), cx),
+            Progress::Advanced => {}
+            Progress::Flagged => {
+                self.unflagged.remove(&topic);
+                self.obsolete.push(tiered::deleted_key(topic));
+                if !self.kept.has(topic) {
+                    self.doom(topic);
+                }
+                // A leader that has not seen the deletion may still be uploading.
+                if !self.kept.outlasts(topic, cx.settings.check_ms) {
+                    self.hasten_audit(cx.after(cx.settings.check_ms));
+                }
             }
         }
-        if let Some((last, _)) = flags.last().filter(|_| flags.len() >= KEYS) {
-            self.task.wait(cx.list(keys::DELETED, Some(last.clone())), Step::AuditFlags(findings));
-        } else {
-            self.findings = findings;
-            self.note_deletions(cx);
-            self.task.wait(cx.list(keys::PROBES, None), Step::AuditProbes);
+        self.task.succeed();
+    }
+
+    fn on_discarded(&mut self) {
+        let Some(key) = self.litter.pop_first() else { return };
+        if let Some(Key::Kept(topic, _)) = keys::parse(&key) {
+            self.kept.forget(&(topic, key.clone()));
+            if !self.kept.has(topic) && self.expiring.remove(&topic) {
+                self.doom(topic);
+            }
         }
     }
 
-    fn end_audit(&mut self, probes: &[(String, u64)], cx: &Context) {
-        let abandoned = probes.iter().filter(|(key, _)| is_abandoned(key, cx.now.wall));
-        self.litter.extend(abandoned.map(|(key, _)| key.clone()));
-        self.obsolete.extend(grace::ended(&cx.image, cx.now.wall));
-        if self.next_audit.is_none() {
-            // An adoption starts a generation, and with it a sweeper.
-            self.litter.insert(keys::adoption(cx.owner()));
+    /// The leaders delete what ended backups have left of a topic, except for the manifests.
+    fn on_leftover(&mut self, topic: TopicId, listed: &[(String, u64)]) {
+        self.unlisted.remove(&topic);
+        let is_spent =
+            |key: &str| matches!(keys::parse(key), Some(Key::Manifest(_) | Key::Topic(_)));
+        if !listed.iter().all(|(key, _)| is_spent(key)) {
+            return;
         }
-        let is_clean = self.findings.unknown.is_empty() && self.findings.revived.is_empty();
-        self.next_audit =
-            Some(cx.after(if is_clean { cx.settings.audit_ms } else { cx.settings.check_ms }));
+        if let Some((last, _)) = listed.last().filter(|_| listed.len() >= KEYS) {
+            self.unlisted.insert(topic, Some(last.clone()));
+        } else {
+            self.findings.leftovers.remove(&topic);
+            self.cleared.insert(topic);
+            self.discard(keys::topic(topic));
+        }
     }
 }

@@ -1,5 +1,6 @@
 //! Catalogs against a faulty store.
 
+mod history;
 mod world;
 
 use bytes::Bytes;
@@ -8,16 +9,20 @@ use corelog_metadata::metadata::record::HIDDEN;
 use corelog_metadata::tiered::{self, grace::Grace};
 
 use self::world::{World, id};
-use super::{Problem, marks};
+use super::{DEFAULT_KEEP_MS, Problem, marks};
 use crate::cluster::{ClusterObject, TopicObject};
 use crate::keys;
 use crate::store::PutMode;
 
 const HEALTHY: (bool, Vec<Problem>) = (true, Vec::new());
 
-/// A cluster that has saved topic 0.
+/// A cluster that has saved topic 0, and keeps no history.
 fn running() -> World {
-    let mut world = World::new(1, 1);
+    running_with(0)
+}
+
+fn running_with(keep_ms: u64) -> World {
+    let mut world = World::new(1, 1, keep_ms);
     world.create(0);
     world.upload(0);
     world.run(10);
@@ -34,7 +39,7 @@ fn a_store_that_ignores_either_condition_is_refused() {
     let kinds: [fn(&PutMode) -> bool; 2] =
         [|mode| *mode == PutMode::Create, |mode| *mode != PutMode::Create];
     for ignores in kinds {
-        let mut world = World::new(1, 1);
+        let mut world = World::new(1, 1, 0);
         world.ignores = Some(ignores);
         world.run(10);
         assert_eq!(world.status(), (false, vec![Problem::IgnoresConditions]));
@@ -44,7 +49,7 @@ fn a_store_that_ignores_either_condition_is_refused() {
 
 #[test]
 fn a_store_that_lists_in_no_order_is_refused() {
-    let mut world = World::new(1, 1);
+    let mut world = World::new(1, 1, 0);
     for is_unordered in [true, false] {
         world.is_unordered = is_unordered;
         world.run(100);
@@ -86,7 +91,7 @@ fn a_grace_period_is_forgotten_after_its_end() {
 
 #[test]
 fn an_empty_cluster_with_the_same_id_writes_nothing() {
-    let (old, mut new) = (running(), World::new(2, 1));
+    let (old, mut new) = (running(), World::new(2, 1, 0));
     new.store = old.store.clone();
     new.run(100);
     assert_eq!(new.status(), (false, vec![Problem::Foreign("id".into())]));
@@ -179,7 +184,7 @@ fn a_copy_stops_once_the_original_has_written() {
     let writes: [fn(&mut World); 3] =
         [|world| world.restart(1), |world| world.create(1), |world| world.run(300)];
     for write in writes {
-        let (mut original, mut copy) = (running(), World::new(2, 1));
+        let (mut original, mut copy) = (running(), World::new(2, 1, 0));
         let key = adoption(&original);
         copy.image = original.image.clone();
         write(&mut original);
@@ -218,7 +223,7 @@ fn marks_do_not_pile_up_and_their_refusal_stops_no_renewal() {
 
 #[test]
 fn a_restore_fences_the_old_cluster_and_saves_nothing_until_it_ends() {
-    let (mut old, mut new) = (running(), World::new(2, 1));
+    let (mut old, mut new) = (running(), World::new(2, 1, 0));
     let taken = old.cluster().unwrap().taken_over("new", "other", old.now.wall);
     old.store.objects.insert(keys::CLUSTER.into(), taken.encode());
     old.delete(0);
@@ -238,7 +243,7 @@ fn a_restore_fences_the_old_cluster_and_saves_nothing_until_it_ends() {
 
 #[test]
 fn the_store_has_the_effective_defaults_and_keeps_them_during_a_restore() {
-    let (mut old, mut new) = (running(), World::new(2, 1));
+    let (mut old, mut new) = (running(), World::new(2, 1, 0));
     let stored = |world: &World| world.cluster().unwrap().defaults["retention.ms"].clone();
     assert_eq!(stored(&old), "5");
     old.set("", "log.retention.ms", Some("9"));
@@ -280,7 +285,7 @@ fn an_object_that_stays_holds_up_no_other_deletion() {
 fn an_idle_day_costs_no_request_for_a_topic() {
     let mut world = running();
     (1..10_000).for_each(|number| world.create(number));
-    for (interval, requests) in [(Some(300_000), 288 + 288 + 3), (None, 288 + 24 + 3)] {
+    for (interval, requests) in [(Some(300_000), 288 + 288 + 4), (None, 288 + 24 + 4)] {
         world.catalogs[0].set_backup_interval(interval);
         world.tick(3_600);
         assert_eq!(world.count(id(9_999)), 1);
@@ -293,7 +298,8 @@ fn an_idle_day_costs_no_request_for_a_topic() {
 #[test]
 fn two_lagging_keepers_converge_through_faults() {
     for seed in 0..40 {
-        let mut world = World::new(seed, 2);
+        let keep_ms = [0, 20_000, DEFAULT_KEEP_MS][seed as usize % 3];
+        let mut world = World::new(seed, 2, keep_ms);
         (world.is_faulty, world.store.update_creates) = (true, seed < 20);
         let mut created = 0;
         for round in 0..200 {
@@ -321,6 +327,14 @@ fn two_lagging_keepers_converge_through_faults() {
         assert_eq!(world.status(), HEALTHY, "seed {seed}");
         assert!(world.saved().topics().eq(world.image.topics()), "seed {seed}");
         assert_eq!(tiered::deleted(&world.image).count(), 0, "seed {seed}");
+        let kept = (0..created).filter(|number| world.image.topic_by_id(id(*number)).is_none());
+        for number in kept.filter(|_| keep_ms == DEFAULT_KEEP_MS) {
+            let uploads = world.count(id(number)) - world.count(keys::topic(id(number)));
+            assert!(uploads == 4 && world.record(number).is_some(), "seed {seed}");
+        }
+        world.tick(3 * 86_400);
+        world.run(30);
+        assert_eq!((world.count(keys::KEPT), world.status()), (0, HEALTHY), "seed {seed}");
         for id in (0..created).map(id) {
             let expected = world.image.topic_by_id(id).map(|topic| &*topic.configs);
             let stored = world.store.objects.get(&keys::topic(id));

@@ -216,7 +216,9 @@ impl Disks {
         let remote = topics.flat_map(|one| &one.partitions).filter_map(|log| log.remote.as_ref());
         let led = remote.filter(|facts| facts.is_leader).map(|facts| Some(Remote::new(facts)));
         let mut disks = Disks {
-            remote: Remote::total(led),
+            remote: Remote::total(
+                led.chain(response.store.as_ref().map(|it| Some(Remote::of_keeper(it)))),
+            ),
             is_cordoned: !response.results.is_empty(),
             directories: response.results.iter().map(Directory::new).collect(),
             findings: response.findings,

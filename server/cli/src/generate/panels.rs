@@ -371,6 +371,35 @@ pub(super) const ROWS: &[(&str, [Panel; 4])] = &[
         ],
     ),
     (
+        "Remote history",
+        [
+            Panel {
+                title: "Size of the history",
+                unit: "bytes",
+                legend: "all topics",
+                query: "corelog_history_size_bytes{@}",
+            },
+            Panel {
+                title: "Largest histories",
+                unit: "bytes",
+                legend: "{{topic}}",
+                query: "topk(10, corelog_topic_history_size_bytes{@})",
+            },
+            Panel {
+                title: "Deleted topics that are kept",
+                unit: "short",
+                legend: "topics",
+                query: "corelog_history_deleted_topics{@}",
+            },
+            Panel {
+                title: "Size of the deleted topics",
+                unit: "bytes",
+                legend: "all deleted topics",
+                query: "corelog_history_deleted_bytes{@}",
+            },
+        ],
+    ),
+    (
         "Mirrors",
         [
             Panel {

@@ -89,8 +89,7 @@ mod tests {
             (None, 0, Some("some leaders have not read the object store")),
         ] {
             let (objects, lag_bytes) = (bytes, bytes);
-            let remote =
-                RemoteLogs { local_bytes: 0, bytes, objects, lag_bytes, lag_ms, unsaved_ms: 0 };
+            let remote = RemoteLogs { bytes, objects, lag_bytes, lag_ms, ..RemoteLogs::default() };
             let advice = of_store(&remote);
             assert_eq!(advice.as_deref().and_then(|text| text.split(':').next()), expected);
         }

@@ -10,9 +10,11 @@ mod describe;
 mod details;
 mod directories;
 mod grow;
+mod history;
 mod list;
 mod move_replica;
 mod open;
+mod purge;
 mod reclaim;
 mod replicas;
 mod retention;
@@ -67,6 +69,10 @@ pub(super) enum TopicCommand {
     Reclaim(reclaim::ReclaimArguments),
     /// Delete a topic with all its records.
     Delete(delete::DeleteArguments),
+    /// Show what the backup can restore, from when to when, and of deleted topics too.
+    History(history::HistoryArguments),
+    /// Delete a topic's history from the object store for good, for erasure.
+    Purge(purge::PurgeArguments),
 }
 
 pub(super) fn run(command: TopicCommand) -> Result<(), Failure> {
@@ -85,6 +91,8 @@ pub(super) fn run(command: TopicCommand) -> Result<(), Failure> {
         TopicCommand::Reclaim(arguments) => reclaim::run(&arguments),
         TopicCommand::SkipDamage(arguments) => skip_damage::run(&arguments),
         TopicCommand::Delete(arguments) => delete::run(&arguments),
+        TopicCommand::History(arguments) => history::run(&arguments),
+        TopicCommand::Purge(arguments) => purge::run(&arguments),
     }
 }
 

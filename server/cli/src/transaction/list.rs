@@ -50,7 +50,7 @@ pub(crate) struct ListArguments {
     client: ClientArguments,
 }
 
-pub(super) fn milliseconds(text: &str) -> Result<i64, String> {
+pub(crate) fn milliseconds(text: &str) -> Result<i64, String> {
     let parsed = units::parse(text, Unit::Millis).filter(|time| *time >= 0);
     parsed.ok_or_else(|| format!("not {}", Unit::Millis.written()))
 }

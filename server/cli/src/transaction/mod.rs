@@ -9,6 +9,7 @@ mod list;
 
 use clap::Subcommand;
 
+pub(crate) use self::list::milliseconds;
 use super::client::ClientArguments;
 use super::failure::Failure;
 

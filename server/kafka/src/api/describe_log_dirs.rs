@@ -20,7 +20,7 @@ use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_log_dirs::{
     DescribableLogDirTopic, DescribeLogDirsPartition, DescribeLogDirsRequest,
     DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic, LogRetention,
-    RemoteLogFacts, VerifiedRange,
+    RemoteLogFacts, StoreCosts, VerifiedRange,
 };
 use corelog_wire::text::Str;
 use rustix::fs::statvfs;
@@ -154,6 +154,7 @@ async fn describe(request: DescribeLogDirsRequest, call: Call) -> Result<Answer,
             results,
             findings,
             verified,
+            store: extras.remote.then(store_costs).flatten(),
             activity: report.map(|report| report()),
             autopilot: asked.map(|it| autopilot::of_broker(&it, &found.autopilot, host.is_none())),
             ..DescribeLogDirsResponse::default()
@@ -300,6 +301,18 @@ fn row(partition_index: i32, described: &Described, extras: Extras) -> DescribeL
     }
 }
 
+/// `None` except on the keeper.
+fn store_costs() -> Option<StoreCosts> {
+    let costs = corelog_metrics::store::costs();
+    (costs != Default::default()).then(|| StoreCosts {
+        deleted_topics: signed(costs.deleted_topics),
+        deleted_bytes: signed(costs.deleted_bytes),
+        snapshot_bytes: signed(costs.snapshot_bytes),
+        old_snapshot_bytes: signed(costs.old_snapshot_bytes),
+        ..StoreCosts::default()
+    })
+}
+
 fn remote(facts: &RemoteFacts, has_backups: bool) -> RemoteLogFacts {
     let if_read = |number: u64| facts.end.map_or(-1, |_| signed(number));
     RemoteLogFacts {
@@ -308,6 +321,8 @@ fn remote(facts: &RemoteFacts, has_backups: bool) -> RemoteLogFacts {
         local_start_offset: facts.local_start.0,
         remote_end_offset: facts.end.map_or(-1, |end| end.0),
         remote_bytes: if_read(facts.bytes),
+        stored_bytes: if_read(facts.stored_bytes),
+        history_bytes: if_read(facts.history_bytes),
         total_bytes: if_read(facts.total_bytes),
         objects: if_read(facts.objects),
         lag_bytes: if_read(facts.lag_bytes),

@@ -115,7 +115,7 @@ pub(super) async fn survey(
         if logs.replication.replicas > replicas_before {
             let bytes = logs.bytes - before;
             logs.topic_count += 1;
-            let rank = bytes.max(remote.and_then(|remote| remote.bytes).unwrap_or(0));
+            let rank = bytes.max(remote.and_then(|remote| remote.stored_bytes).unwrap_or(0));
             topics.add(rank, TopicLogs { topic: topic.clone(), bytes, is_reporter, remote });
         }
     }

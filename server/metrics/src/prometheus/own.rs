@@ -303,10 +303,10 @@ pub(super) const FAMILIES: &[Family] = &[
             }
         }),
     gauge("corelog_remote_size_bytes", &[])
-        .help("Bytes in the store of the partitions led here; absent while a manifest is unread.")
-        .of(|s, out| out.remote(s, |it| it.bytes)),
+        .help("This broker's part of all bytes in the store; absent while a manifest is unread.")
+        .of(|s, out| out.remote(s, |it| it.stored_bytes)),
     gauge("corelog_remote_objects", &[])
-        .help("The objects that hold those bytes.")
+        .help("The objects with the current records of the partitions led here.")
         .of(|s, out| out.remote(s, |it| it.objects)),
     gauge("corelog_upload_lag_bytes", &[])
         .help("Bytes of those partitions that are due for upload.")
@@ -319,10 +319,22 @@ pub(super) const FAMILIES: &[Family] = &[
         .of(|s, out| out.remote(s, |it| Some(it.unsaved_ms as f64 / 1e3))),
     gauge("corelog_topic_remote_size_bytes", &["topic"])
         .help("Bytes in the store of the topic's partitions that are led here.")
-        .of(|s, out| out.remote_topics(s, |it| it.bytes)),
+        .of(|s, out| out.remote_topics(s, |it| it.stored_bytes)),
     gauge("corelog_topic_upload_lag_bytes", &["topic"])
         .help("Bytes of those partitions that are due for upload.")
         .of(|s, out| out.remote_topics(s, |it| it.lag_bytes)),
+    gauge("corelog_history_size_bytes", &[])
+        .help("The part of the store's size that only the history needs, deleted topics included.")
+        .of(|s, out| out.remote(s, |it| it.history_bytes)),
+    gauge("corelog_history_deleted_topics", &[])
+        .help("Deleted topics that the store keeps; 0 except on the broker with the lowest id.")
+        .of(|s, out| out.remote(s, |it| Some(it.deleted_topics))),
+    gauge("corelog_history_deleted_bytes", &[])
+        .help("The bytes of those topics.")
+        .of(|s, out| out.remote(s, |it| Some(it.deleted_bytes))),
+    gauge("corelog_topic_history_size_bytes", &["topic"])
+        .help("Bytes that only the history needs, of the topic's partitions that are led here.")
+        .of(|s, out| out.remote_topics(s, |it| it.history_bytes)),
     gauge("corelog_services_running", &[])
         .help("1 while the process of the registry and the proxy serves; it starts at first use.")
         .of(|_, out| out.add(&[], u8::from(SERVICES.is_running.load(Ordering::Relaxed)))),

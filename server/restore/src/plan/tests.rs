@@ -566,3 +566,14 @@ fn a_new_password_wins_under_all_mechanisms() {
     let records = Settings { old, new }.users(&mut Report::default());
     assert_eq!(records, [login("b", 1, 1), login("b", 2, 1)]);
 }
+
+#[test]
+fn times_are_written_in_utc() {
+    for (ms, expected) in [
+        (-1, "@-1"),
+        (951_868_799_999, "2000-02-29T23:59:59.999Z"),
+        (1_798_761_600_000, "2027-01-01T00:00:00.000Z"),
+    ] {
+        assert_eq!(super::time(Timestamp(ms)), expected);
+    }
+}

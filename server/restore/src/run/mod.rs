@@ -1,14 +1,17 @@
 //! The steps of a restore. Each may be repeated, so a resumed restore starts from the top.
 
 mod bucket;
+mod catalog;
 mod context;
 mod fence;
 mod groups;
 mod journal;
+mod listing;
 mod load;
 mod metadata;
 mod objects;
 mod origin;
+mod purge;
 mod retention;
 mod survey;
 
@@ -85,6 +88,8 @@ pub(crate) async fn run(
 /// Does what the order says, and returns the answer with its report.
 async fn perform(cx: &Context, operator: &Operator) -> Result<Bytes> {
     Ok(match &cx.order.task {
+        Task::History(name) => done(&Box::pin(listing::run(cx, name.as_deref())).await?),
+        Task::Purge(order) => done(&Box::pin(purge::run(cx, order)).await?),
         Task::Cluster => {
             Box::pin(restore(cx, operator)).await?;
             done(&Report { dry_run: cx.order.dry_run, ..cx.report.take() })

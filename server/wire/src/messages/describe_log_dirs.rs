@@ -73,6 +73,16 @@ messages! {
         // Why the command was refused; empty if it is done.
         10_020 => tiering: Option<Str> [2..],
         10_120 => autopilot: Option<AutopilotState> [2..],
+        10_140 => store: Option<StoreCosts> [2..],
+    }
+
+    /// Corelog's own, from the keeper: what the object store has besides live topics.
+    struct StoreCosts {
+        deleted_topics: i64,
+        deleted_bytes: i64,
+        snapshot_bytes: i64,
+        /// Of the snapshots that only the history needs.
+        old_snapshot_bytes: i64,
     }
 
     /// A directory, and the logs in it.
@@ -129,6 +139,9 @@ messages! {
         lag_ms: i64 = -1,
         /// The age of the oldest change that no backup has.
         unsaved_ms: i64 = -1,
+        // Of all objects with their indexes, and of those that only the history needs.
+        10_140 => stored_bytes: i64 [2..] = -1,
+        10_141 => history_bytes: i64 [2..] = -1,
     }
 
     /// The oldest segment of a log, and its compaction. -1 stands for none.

@@ -70,8 +70,11 @@ fn commands_and_metrics_count_remote_records() {
     }
     let status = json(watched.watch("status --since-start -o json"));
     assert_eq!(status["broker"]["remote"]["bytes"], bytes as u64);
+    let stored = remote(&watched)["stored_bytes"].as_f64().expect("it is known");
+    assert!(stored > bytes, "an object also has an index");
     watched.scrape().has(&[
-        ("corelog_topic_remote_size_bytes{topic='t'}", bytes),
+        ("corelog_topic_remote_size_bytes{topic='t'}", stored),
+        ("corelog_topic_history_size_bytes{topic='t'}", 0.0),
         ("corelog_remote_objects", 1.0),
         ("corelog_upload_lag_bytes", 0.0),
     ]);

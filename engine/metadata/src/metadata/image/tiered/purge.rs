@@ -13,7 +13,7 @@ const PREFIX: &str = "remote.log.storage.owner.purge.";
 /// cluster, which the store may still name.
 const RANDOM_BITS: u32 = 20;
 
-/// The name of a purge's config.
+/// The name of a purge's config. Its value is the topic's name.
 #[must_use]
 pub fn key(topic: TopicId, number: u64) -> String {
     format!("{PREFIX}{topic}.{number}")
