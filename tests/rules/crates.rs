@@ -161,6 +161,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
             "corelog-coordinator",
             "corelog-metadata",
             "corelog-mirror",
+            "corelog-registry",
             "corelog-remote",
             "corelog-wire",
         ],

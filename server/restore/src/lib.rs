@@ -11,5 +11,6 @@ pub mod order;
 mod plan;
 pub mod report;
 mod run;
+pub mod undo;
 
 pub use jobs::Jobs;

@@ -17,7 +17,7 @@ pub struct Order {
     pub take_over: bool,
     /// The contents of damaged and missing objects are given up.
     pub skip_damaged: bool,
-    /// Only the objects `cluster` and `topic` and the snapshots are read.
+    /// Only what no leader verifies is read: the metadata and the history.
     #[serde(default)]
     pub verify: bool,
     /// The time to go back to, instead of the last saved state.
@@ -40,6 +40,10 @@ pub enum Task {
     History(Option<String>),
     /// Deletes the history of topics.
     Purge(PurgeOrder),
+    /// Sets the positions of one group or queue.
+    Group(GroupOrder),
+    /// Finds these subjects in the history, or all if none is named.
+    Subjects(Vec<String>),
 }
 
 /// Which topic comes back, and how.
@@ -54,6 +58,16 @@ pub struct TopicOrder {
     pub name: String,
     /// Its groups get their offsets in the new topic.
     pub groups: bool,
+}
+
+/// Which positions come back.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct GroupOrder {
+    /// The group's name.
+    pub name: String,
+    /// Only those in this topic.
+    pub topic: Option<String>,
 }
 
 /// What a job writes. The jobs of one lane run in turn.
@@ -80,7 +94,9 @@ impl Order {
             Task::History(_) => &[Operation::DescribeConfigs],
             Task::Purge(_) => &[Operation::Alter],
             // A restore reveals deleted records.
-            Task::Cluster | Task::Topic(_) => &[Operation::Alter, Operation::AlterConfigs],
+            Task::Cluster | Task::Topic(_) | Task::Group(_) | Task::Subjects(_) => {
+                &[Operation::Alter, Operation::AlterConfigs]
+            }
         }
     }
 
@@ -93,6 +109,9 @@ impl Order {
             }
             Task::Cluster => Lane::Cluster,
             Task::Topic(topic) => Lane::Named(format!("topic {}", topic.name)),
+            Task::Group(group) => Lane::Named(format!("group {}", group.name)),
+            // The command gives them to the registry.
+            Task::Subjects(_) => Lane::Read,
         }
     }
 
@@ -112,6 +131,14 @@ impl Order {
                 "ordered a restore of the cluster, take-over={take_over}, \
                  skip-damaged={skip_damaged}{as_of}"
             ),
+            Task::Group(GroupOrder { name, topic }) => {
+                let topic = topic.as_ref().map(|it| format!(", topic={it:?}")).unwrap_or_default();
+                format!("ordered a restore of the group {name:?}{topic}{as_of}")
+            }
+            Task::Subjects(names) if names.is_empty() => {
+                format!("ordered a restore of all subjects{as_of}")
+            }
+            Task::Subjects(names) => format!("ordered a restore of the subjects {names:?}{as_of}"),
             Task::Topic(TopicOrder { source, source_id, name, groups }) => {
                 let id = source_id.as_ref().map(|id| format!(", id={id:?}")).unwrap_or_default();
                 format!(

@@ -39,6 +39,9 @@ pub struct Report {
     pub was_complete: bool,
     /// When the previous owner last renewed its ownership; -1 if that is unknown.
     pub last_seen_ms: i64,
+    /// The time to which the cluster has gone back.
+    #[serde(default)]
+    pub as_of_ms: Option<i64>,
     /// When the metadata snapshot was taken.
     pub metadata_ms: Option<i64>,
     /// All but the coordinators' topics, by name.
@@ -59,6 +62,9 @@ pub struct Report {
     /// The queues that start over where they began in some partition.
     #[serde(default)]
     pub restarted_queues: Names,
+    /// Of a verification: the sound objects that only the history has, and their bytes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verified: Option<(usize, u64)>,
     /// How the cluster differs from the lost one.
     pub changed: BTreeSet<String>,
     /// What is lost besides the changes after the times above.

@@ -98,7 +98,9 @@ impl SpanReader {
         for (header, batch) in split(&bytes).flatten() {
             position = position.plus(batch.len() as u64);
             if (header.base_offset..header.next_offset()).contains(&last) {
-                let is_same = header.next_offset() == object.end && header.crc == object.last_crc;
+                // A restore changes the producer ids of the batches that it loads.
+                let is_alike = header.crc == object.last_crc || remote.is_inherited(object);
+                let is_same = header.next_offset() == object.end && is_alike;
                 return Ok(match is_same || is_compacted || is_sparse(&header) {
                     true => Verdict::Same(Some(Boundary { offset: object.end, position })),
                     false => Verdict::Differs,

@@ -104,7 +104,8 @@ impl Uploader {
             sighted: v.time.wall,
             base: remote.end,
             cursor: remote.end,
-            predecessor: remote.objects.last().copied(),
+            // The producers of a restored log have other ids than those in its objects.
+            predecessor: remote.objects.last().copied().filter(|it| !remote.is_inherited(it)),
             purged: log.purged_offset(),
             horizon: if is_backup { log.purged_offset() } else { Offset::ZERO },
             ..Uploader::default()

@@ -68,6 +68,13 @@ impl RemoteLog {
         (self.start..self.end).contains(&offset).then_some(self.epochs[at].0)
     }
 
+    /// Whether a restore has loaded an object into a new log, and has put that log's epoch here. No
+    /// leader uploads the records of a later epoch.
+    #[must_use]
+    pub fn is_inherited(&self, object: &ObjectRef) -> bool {
+        self.epoch_at(object.end.plus(-1)).is_some_and(|epoch| epoch > object.name.epoch)
+    }
+
     /// Appends an object, and the ascending `epochs` that are new and begin before its end.
     ///
     /// # Panics

@@ -16,6 +16,10 @@ use crate::output::{Table, counted, print};
 
 #[derive(Debug, Args)]
 pub(crate) struct RestoreArguments {
+    /// Go back to this time: @MILLISECONDS, @-1h or 2026-01-31T12:00:00Z. Users and ACLs are the
+    /// latest ones [default: the last saved state]
+    #[arg(long, value_name = "TIME", value_parser = crate::place::as_of)]
+    as_of: Option<i64>,
     /// Show what would be restored, and write nothing
     #[arg(long)]
     dry_run: bool,
@@ -32,8 +36,9 @@ pub(crate) struct RestoreArguments {
 struct Restored(Report);
 
 pub(super) fn run(arguments: &RestoreArguments) -> Result<(), Failure> {
-    let &RestoreArguments { dry_run, take_over, skip_damaged, ref client } = arguments;
-    let order = Order { dry_run, take_over, skip_damaged, ..Order::default() };
+    let &RestoreArguments { as_of: as_of_ms, dry_run, take_over, skip_damaged, ref client } =
+        arguments;
+    let order = Order { dry_run, take_over, skip_damaged, as_of_ms, ..Order::default() };
     let report = follow(&mut connect(&client.bootstrap)?, order)?;
     print(client.output, &Restored(report))
 }
@@ -96,6 +101,9 @@ impl fmt::Display for Restored {
             counted(report.quotas, "quota"),
         ];
         write!(f, "{}\n\n{verb} {}", Table(rows), counts.join(", "))?;
+        if report.as_of_ms.is_some() {
+            write!(f, ", as of {}", time(report.as_of_ms))?;
+        }
         report.changed.iter().try_for_each(|line| write!(f, "\nnote: {}", Escaped(line)))?;
         let mut lost = report.lost.iter().cloned().chain(usual_losses(report));
         lost.try_for_each(|line| write!(f, "\nlost: {}", Escaped(&line)))

@@ -26,6 +26,7 @@ mod lag;
 mod list;
 mod redrive;
 pub(crate) mod reset;
+mod restore;
 
 use clap::Subcommand;
 
@@ -59,6 +60,8 @@ pub(super) enum GroupCommand {
     },
     /// Set where a group without members is to go on reading a topic.
     Reset(reset::ResetArguments),
+    /// Undo a reset or a deletion: give a group without members its earlier positions.
+    Restore(restore::RestoreArguments),
     /// Send a share group's dead letters back to their topics.
     Redrive(redrive::RedriveArguments),
 }
@@ -70,6 +73,7 @@ pub(super) fn run(command: GroupCommand) -> Result<(), Failure> {
         GroupCommand::Describe { name, client } => describe::run(&name, &client),
         GroupCommand::Delete { names, client, .. } => delete::run(&names, &client),
         GroupCommand::Reset(arguments) => reset::run(&arguments),
+        GroupCommand::Restore(arguments) => restore::run(arguments),
         GroupCommand::Redrive(arguments) => redrive::run(&arguments),
     }
 }

@@ -56,7 +56,7 @@ pub(super) fn run(arguments: &ImportArguments) -> Result<(), Failure> {
     let plan = plan(&wanted, &known)
         .map_err(|why| Failure::Declined(format!("nothing was imported: {why}")))?;
     if !arguments.dry_run {
-        apply(&mut registry, &plan)?;
+        apply(&mut registry, &plan, "import")?;
     }
     let modes = wanted.modes.iter().filter(|(scope, mode)| known.modes.get(*scope) != Some(mode));
     let imported = Imported {
@@ -86,7 +86,8 @@ fn read(path: &Path) -> Result<Snapshot, Failure> {
     serde_json::from_str(&text).map_err(foreign)
 }
 
-fn apply(registry: &mut Registry, plan: &Plan<'_>) -> Result<(), Failure> {
+/// `what` is to be repeated after a failure.
+pub(super) fn apply(registry: &mut Registry, plan: &Plan<'_>, what: &str) -> Result<(), Failure> {
     let mut opened = 0;
     let Err(failure) = change(registry, plan, &mut opened) else { return Ok(()) };
     let mut before = plan.opened.iter().take(opened);
@@ -94,7 +95,7 @@ fn apply(registry: &mut Registry, plan: &Plan<'_>) -> Result<(), Failure> {
         Ok(()) => "",
         Err(_) => " and to end the IMPORT mode of its subjects",
     };
-    Err(Failure::Declined(format!("{failure}; repeat the import to finish it{state}")))
+    Err(Failure::Declined(format!("{failure}; repeat the {what} to finish it{state}")))
 }
 
 /// `opened` counts the subjects that have entered IMPORT mode.

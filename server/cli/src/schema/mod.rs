@@ -14,6 +14,7 @@ mod list;
 mod meaning;
 mod plan;
 mod register;
+mod restore;
 mod settings;
 mod show;
 mod snapshot;
@@ -41,6 +42,8 @@ pub(super) enum SchemaCommand {
     Diff(diff::DiffArguments),
     /// Delete a subject or a version.
     Delete(delete::DeleteArguments),
+    /// Bring deleted subjects back from the backup, with their ids and versions.
+    Restore(restore::RestoreArguments),
     /// Show or set the compatibility level of the registry, a context or a subject.
     Level(settings::LevelArguments),
     /// Show or set the mode of the registry, a context or a subject.
@@ -63,6 +66,7 @@ pub(super) fn run(command: &SchemaCommand) -> Result<ExitCode, Failure> {
         SchemaCommand::Check(arguments) => return register::check(arguments),
         SchemaCommand::Diff(arguments) => diff::run(arguments),
         SchemaCommand::Delete(arguments) => delete::run(arguments),
+        SchemaCommand::Restore(arguments) => restore::run(arguments),
         SchemaCommand::Level(arguments) => settings::level(arguments),
         SchemaCommand::Mode(arguments) => settings::mode(arguments),
         SchemaCommand::Export(arguments) => export::run(arguments),

@@ -209,13 +209,13 @@ fn by_references<'a>(new: &Places<'a>, old: &Places<'_>) -> Result<Vec<&'a Versi
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
     use crate::registry::Reference;
 
     /// Words like `a:7`, `a:7>b` with a reference, `a:7!` if deleted, `a=MODE`, and `^9` for the
     /// highest id.
-    fn snapshot(words: &str) -> Snapshot {
+    pub(in crate::schema) fn snapshot(words: &str) -> Snapshot {
         let mut snapshot = Snapshot::default();
         for word in words.split_whitespace() {
             if let Some(id) = word.strip_prefix('^') {

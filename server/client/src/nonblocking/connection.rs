@@ -122,6 +122,13 @@ impl Connection {
         Ok(connection)
     }
 
+    /// Its further requests have another client id.
+    #[must_use]
+    pub fn named(mut self, client_id: &'static str) -> Connection {
+        self.options.client_id = client_id;
+        self
+    }
+
     /// Sends a request and waits for its response, at most for the timeout. A call that is
     /// cancelled leaves the connection broken.
     pub async fn call<R: Request>(&mut self, request: &R) -> Result<R::Response, ClientError> {

@@ -1,14 +1,18 @@
 //! The decisions of a restore. No I/O.
 
+pub(crate) mod as_of;
+pub(crate) mod copies;
 pub(crate) mod groups;
 pub(crate) mod known;
 pub(crate) mod listing;
 pub(crate) mod newcomers;
 pub(crate) mod ownership;
+pub(crate) mod positions;
 pub(crate) mod retention;
 pub(crate) mod settings;
 #[cfg(test)]
 mod tests;
+pub(crate) mod timeline;
 pub(crate) mod topics;
 
 use corelog_base::id::Timestamp;

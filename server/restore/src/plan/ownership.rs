@@ -22,7 +22,19 @@ pub(crate) enum Stage {
 
 /// The owner from which an unfinished restore takes the store.
 pub(crate) fn former_owner(image: &Image) -> Option<String> {
-    image.tiering_configs().get(RESTORING).cloned()
+    let marker = image.tiering_configs().get(RESTORING)?;
+    Some(marker.split_once('@').map_or(&**marker, |(owner, _)| owner).to_owned())
+}
+
+/// The time of an unfinished restore, which may have none.
+pub(crate) fn begun(image: &Image) -> Option<Option<Timestamp>> {
+    let marker = image.tiering_configs().get(RESTORING)?;
+    Some(marker.split_once('@').and_then(|(_, ms)| ms.parse().ok()).map(Timestamp))
+}
+
+/// What the metadata keep of a restore until it is complete.
+pub(crate) fn marker(former: &str, as_of: Option<Timestamp>) -> String {
+    as_of.map_or_else(|| former.to_owned(), |time| format!("{former}@{}", time.0))
 }
 
 pub(crate) fn stage(image: &Image, cluster: &ClusterObject) -> Result<Stage, String> {

@@ -65,6 +65,11 @@ pub(crate) struct Destination {
 }
 
 impl Saved {
+    /// Whether any owner has deleted a topic.
+    pub(crate) fn is_flagged(&self, id: TopicId) -> bool {
+        self.flags.range((id, String::new())..).next().is_some_and(|flag| flag.0 == id)
+    }
+
     /// The topics that existed last, by name. `former` is the store's previous owner, and `own` is
     /// this cluster.
     pub(crate) fn topics(
@@ -95,7 +100,7 @@ impl Saved {
         for (&id, object) in &self.objects {
             if object.revision > self.revision {
                 all.insert(id, object.clone());
-            } else if !all.contains_key(&id) && !is_deleted(id, object) {
+            } else if !all.contains_key(&id) && !is_deleted(id, object) && !self.is_flagged(id) {
                 let name = &object.name;
                 report.lost.insert(format!(
                     "topic {name}, which the metadata no longer had; its objects stay in {id}/"

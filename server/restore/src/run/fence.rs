@@ -13,6 +13,7 @@ use super::context::{Context, all};
 use super::objects::Source;
 use super::survey;
 use crate::error::{Error, Result};
+use crate::plan::as_of::{When, rewind};
 use crate::plan::ownership::must_take;
 use crate::plan::topics::Planned;
 
@@ -31,13 +32,18 @@ pub(super) async fn take_cluster(cx: &Context, owner: &str) -> Result<()> {
 
 /// Gives every partition a manifest of this owner. The previous owner may have changed a manifest
 /// since the plan, so the plan must be made again.
-pub(super) async fn take_manifests(cx: &Context, owner: &str, topics: &[Planned]) -> Result<()> {
+pub(super) async fn take_manifests(
+    cx: &Context,
+    owner: &str,
+    topics: &[Planned],
+    when: When,
+) -> Result<()> {
     cx.step("taking the manifests", topics.iter().map(|topic| topic.logs.len() as u64).sum());
     let sources = topics.iter().flat_map(|topic| Source::all(cx, topic).zip(repeat(topic)));
-    all(sources.map(|(source, topic)| take_manifest(source, topic, owner))).await.map(drop)
+    all(sources.map(|(source, topic)| take_manifest(source, topic, owner, when))).await.map(drop)
 }
 
-async fn take_manifest(source: Source<'_>, topic: &Planned, owner: &str) -> Result<()> {
+async fn take_manifest(source: Source<'_>, topic: &Planned, owner: &str, when: When) -> Result<()> {
     let Source { cx, partition, log, .. } = source;
     let purpose = if topic.is_tiered { Purpose::Tiered } else { Purpose::Backup };
     let change = |bytes: Option<Bytes>| {
@@ -52,7 +58,9 @@ async fn take_manifest(source: Source<'_>, topic: &Planned, owner: &str) -> Resu
                 RemoteManifest::new(owner, claim, purpose, log)
             }
         };
-        (manifest.owner, manifest.purpose) = (owner.to_owned(), purpose);
+        let log = if when.replaces(topic.is_tiered) { log } else { &manifest.log.clone() };
+        rewind(&mut manifest, (log, purpose), cx.host.now(), cx.node.keep_ms);
+        owner.clone_into(&mut manifest.owner);
         (manifest.claim.incarnation, manifest.writes) = ([0; 16], manifest.writes + 1);
         Ok(Some(manifest.encode(partition)))
     };
@@ -67,8 +75,10 @@ pub(super) async fn shorten(
 ) -> Result<()> {
     let change = |bytes: Option<Bytes>| {
         let found = bytes.and_then(|bytes| RemoteManifest::decode(partition, &bytes).ok());
-        Ok(found.filter(|one| one.owner == owner && one.log != log).map(|one| {
-            RemoteManifest { writes: one.writes + 1, log: log.clone(), ..one }.encode(partition)
+        Ok(found.filter(|one| one.owner == owner && one.log != log).map(|mut one| {
+            let purpose = one.purpose;
+            rewind(&mut one, (&log, purpose), cx.host.now(), cx.node.keep_ms);
+            RemoteManifest { writes: one.writes + 1, ..one }.encode(partition)
         }))
     };
     Bucket(cx).update(&keys::manifest(partition), change).await

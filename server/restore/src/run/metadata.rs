@@ -1,5 +1,7 @@
 //! The restore's changes of this cluster's metadata.
 
+use std::collections::BTreeMap;
+
 use corelog_base::id::TopicId;
 use corelog_client::nonblocking::{LATEST, Target};
 use corelog_metadata::metadata::record::ConfigResource;
@@ -47,8 +49,8 @@ pub(super) async fn check_schemas(cx: &Context, image: &Image) -> Result<()> {
 }
 
 /// Closes the cluster to clients, and names it as an owner.
-pub(super) async fn close(cx: &Context, former: &str) -> Result<()> {
-    let (owner, marker) = (format!("{:032x}", random()), former.to_owned());
+pub(super) async fn close(cx: &Context, marker: String) -> Result<()> {
+    let owner = format!("{:032x}", random());
     command(cx, TieringCommand::BeginRestore { owner: owner.clone(), marker }).await?;
     cx.image_with(|image| tiered::owner(image) == Some(&*owner)).await.map(drop)
 }
@@ -119,6 +121,15 @@ pub(super) async fn grant(cx: &Context, graces: &[(TopicId, Grace)]) -> Result<(
         let configs = some.iter().map(|(topic, grace)| grace.config(*topic));
         let configs = configs.map(|(name, value)| (name, Some(value))).collect();
         command(cx, TieringCommand::SetConfigs(configs)).await?;
+    }
+    Ok(())
+}
+
+/// Has the keeper treat these topics as deleted, so that the store keeps them for their time.
+pub(super) async fn retire(cx: &Context, topics: &BTreeMap<TopicId, String>) -> Result<()> {
+    let configs = topics.iter().map(|(id, name)| (tiered::deleted_key(*id), Some(name.clone())));
+    for some in Vec::from_iter(configs).chunks(RECORDS) {
+        command(cx, TieringCommand::SetConfigs(some.to_vec())).await?;
     }
     Ok(())
 }

@@ -1,24 +1,34 @@
 //! The steps of a restore. Each may be repeated, so a resumed restore starts from the top.
 
+mod archive;
+mod as_of;
+mod audit;
 mod bucket;
 mod catalog;
 mod context;
+mod coordinators;
 mod fence;
 mod groups;
+mod handover;
 mod journal;
 mod listing;
 mod load;
 mod metadata;
 mod objects;
 mod origin;
+mod positions;
 mod purge;
 mod retention;
+mod subjects;
 mod survey;
+mod timeline;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use corelog_base::id::{Timestamp, TopicId};
 use corelog_metadata::metadata::Record;
 use corelog_metadata::tiered;
 use corelog_remote::cluster::ClusterObject;
@@ -30,9 +40,11 @@ use self::context::{Context, all, random};
 use crate::error::{Error, Result};
 use crate::host::{Host, Operator};
 use crate::order::{Order, Task};
+use crate::plan::as_of::{When, kept_time};
 use crate::plan::ownership::{self, Stage};
 use crate::plan::retention::{Defaults, missing};
 use crate::plan::settings::Settings;
+use crate::plan::time;
 use crate::plan::topics::{self, Destination, Planned};
 use crate::report::{Answer, Progress, Report};
 
@@ -46,6 +58,9 @@ struct Plan {
     /// Written before the topics exist, so that no default deletes or exposes their records.
     settings: Vec<Record>,
     mirrors: Vec<Record>,
+    when: When,
+    /// The topics that existed last, but not at the restore's time.
+    later: BTreeMap<TopicId, String>,
 }
 
 /// Returns the final answer, and whether that is the command's result.
@@ -94,6 +109,8 @@ async fn perform(cx: &Context, operator: &Operator) -> Result<Bytes> {
             Box::pin(restore(cx, operator)).await?;
             done(&Report { dry_run: cx.order.dry_run, ..cx.report.take() })
         }
+        Task::Group(group) => done(&Box::pin(positions::restore(cx, group)).await?),
+        Task::Subjects(names) => done(&Box::pin(subjects::find(cx, names)).await?),
         Task::Topic(_) => return Err(Error::Final("this broker restores no topic".to_owned())),
     })
 }
@@ -108,19 +125,25 @@ pub(crate) fn encode<R: Serialize>(answer: &Answer<R>) -> Bytes {
 
 async fn restore(cx: &Context, operator: &Operator) -> Result<()> {
     if cx.order.verify {
-        return cx.retry(async || survey::verify(cx).await).await;
+        cx.retry(async || survey::verify(cx).await).await?;
+        return Box::pin(audit::history(cx)).await;
     }
     let (image, cluster) = (cx.image().await?, survey::cluster(cx).await?);
     let stage = ownership::stage(&image, &cluster).map_err(Error::Final)?;
     let earlier = if stage == Stage::New { None } else { journal::read(cx).await? };
     if stage == Stage::Open {
-        let report = earlier.ok_or_else(|| survey::nothing_to_restore(cx))?;
-        *cx.report.borrow_mut() = Report { was_complete: true, ..report };
-        return Ok(());
+        return repeat_report(cx, earlier);
     }
+    let asked = cx.order.as_of_ms.map(Timestamp);
+    let as_of = kept_time(ownership::begun(&image), asked).map_err(Error::Final)?;
     let reported = earlier.as_ref().map(|report| report.last_seen_ms);
     let last_seen_ms = ownership::last_seen_ms(stage, &cluster, reported);
-    cx.report.replace(Report { last_seen_ms, ..earlier.unwrap_or_default() });
+    let as_of_ms = as_of.map(|time| time.0);
+    cx.report.replace(Report { last_seen_ms, as_of_ms, ..earlier.unwrap_or_default() });
+    if let Some(kept) = as_of.filter(|_| asked.is_some() && asked != as_of) {
+        let note = format!("the restore keeps the time with which it has begun, {}", time(kept));
+        cx.report.borrow_mut().changed.insert(note);
+    }
     if stage == Stage::New {
         metadata::check_schemas(cx, &image).await?;
     }
@@ -129,18 +152,33 @@ async fn restore(cx: &Context, operator: &Operator) -> Result<()> {
     }
     // What can be foreseen stops the restore before its first write.
     if stage == Stage::New || cx.order.dry_run {
-        let mut plan = plan(cx, operator, &cluster).await?;
+        let mut plan = plan(cx, operator, &cluster, as_of).await?;
         survey::check(cx, &mut plan.topics).await?;
         if cx.order.dry_run {
             plan.defaults.pin(&mut plan.topics, &image, &mut cx.report.borrow_mut());
             plan.defaults.graces(&plan.topics, cx.host.now(), &mut cx.report.borrow_mut());
             topics::describe(&plan.topics, plan.to.brokers, &mut cx.report.borrow_mut());
-            return groups::read(cx, &plan.topics).await.map(drop);
+            return groups::read(cx, &plan.topics, plan.when).await.map(drop);
         }
         check_owner(cx, &survey::cluster(cx).await?)?;
-        metadata::close(cx, &cluster.owner).await?;
+        metadata::close(cx, ownership::marker(&cluster.owner, as_of)).await?;
     }
-    Box::pin(write(cx, operator)).await
+    Box::pin(write(cx, operator, as_of)).await
+}
+
+/// Answers for a cluster that serves, and owns the store.
+fn repeat_report(cx: &Context, earlier: Option<Report>) -> Result<()> {
+    let asked = cx.order.as_of_ms;
+    match earlier.filter(|report| asked.is_none() || asked == report.as_of_ms) {
+        Some(report) => *cx.report.borrow_mut() = Report { was_complete: true, ..report },
+        None if asked.is_some() => {
+            let why = "this cluster runs; go to that time in an empty cluster with the same store, \
+                       or use `corelog topic restore`";
+            return Err(Error::Final(why.to_owned()));
+        }
+        None => return Err(survey::nothing_to_restore(cx)),
+    }
+    Ok(())
 }
 
 fn check_owner(cx: &Context, cluster: &ClusterObject) -> Result<()> {
@@ -152,8 +190,13 @@ fn check_owner(cx: &Context, cluster: &ClusterObject) -> Result<()> {
     Ok(())
 }
 
-async fn plan(cx: &Context, operator: &Operator, cluster: &ClusterObject) -> Result<Plan> {
-    let (image, saved) = (cx.image().await?, survey::metadata(cx, cluster).await?);
+async fn plan(
+    cx: &Context,
+    operator: &Operator,
+    cluster: &ClusterObject,
+    as_of: Option<Timestamp>,
+) -> Result<Plan> {
+    let (image, newest) = (cx.image().await?, survey::metadata(cx, cluster).await?);
     let is_taken = tiered::owner(&image) == Some(&*cluster.owner);
     let to = Destination {
         brokers: u16::try_from(image.brokers().count()).unwrap_or(u16::MAX).max(1),
@@ -161,41 +204,61 @@ async fn plan(cx: &Context, operator: &Operator, cluster: &ClusterObject) -> Res
         generation: cluster.revision.generation.saturating_add(u32::from(!is_taken)),
     };
     let former = ownership::former_owner(&image).unwrap_or_else(|| cluster.owner.clone());
+    let (earlier, mut topics, later) = match as_of {
+        Some(time) => {
+            let found = as_of::metadata(cx, cluster, (&newest, former.as_str()), time).await?;
+            (Some(found.saved), found.topics, found.later)
+        }
+        None => {
+            (None, newest.topics(&former, &image, &mut cx.report.borrow_mut()), BTreeMap::new())
+        }
+    };
+    let saved = earlier.as_ref().unwrap_or(&newest);
+    if cluster.snapshot.is_some() {
+        as_of::check(cx, as_of, saved.revision.generation, to.generation).await?;
+    }
     let both = Settings { old: &saved.snapshot, new: &image };
     let defaults = Defaults::new(&cluster.defaults, both, &retention::brokers(cx).await?);
-    let (mut topics, settings) = {
+    let settings = {
         let report = &mut *cx.report.borrow_mut();
-        let acls = both.acls(cx.node.policy.as_deref(), operator, random(), report);
+        // No revoked user returns, and no producer id is used twice.
+        let last = Settings { old: &newest.snapshot, new: &image };
+        let acls = last.acls(cx.node.policy.as_deref(), operator, random(), report);
         let mut records = acls.map_err(Error::Final)?;
-        records.extend(both.users(report));
+        records.extend(last.users(report));
         records.extend(both.configs(to.brokers, report));
         both.describe_nodes(report);
-        records.extend(both.producer_ids(to.generation.saturating_sub(saved.revision.generation)));
+        records.extend(last.producer_ids(to.generation.saturating_sub(newest.revision.generation)));
         let setting = "remote.log.backup.interval.ms";
         let is_set = [both.old, both.new].map(|one| one.broker_configs(None).contains_key(setting));
         if !cx.node.has_backups && !is_set.contains(&true) {
             report.changed.insert(format!("this cluster makes no backups; set {setting}"));
         }
-        (saved.topics(&former, &image, report), records)
+        cluster.ended.into_iter().for_each(|ended| as_of::note_end(ended, as_of, report));
+        records
     };
     topics.retain(|(id, _)| !image.was_removed(*id));
-    let topics = survey::topics(cx, topics, to).await?;
+    let when = When { as_of, is_ended: cluster.ended.is_some() };
+    let topics = survey::topics(cx, topics, to, when).await?;
     both.describe_mirrors(&topics, &mut cx.report.borrow_mut());
-    Ok(Plan { topics, to, defaults, settings, mirrors: both.mirrors() })
+    Ok(Plan { topics, to, defaults, settings, mirrors: both.mirrors(), when, later })
 }
 
 /// Restores a closed cluster.
-async fn write(cx: &Context, operator: &Operator) -> Result<()> {
+async fn write(cx: &Context, operator: &Operator, as_of: Option<Timestamp>) -> Result<()> {
     let image = cx.image().await?;
     let owner = tiered::owner(&image).unwrap_or_default();
     fence::take_cluster(cx, owner).await?;
     journal::write(cx).await?;
-    let Plan { topics, to, defaults, settings, mirrors } =
-        plan(cx, operator, &survey::cluster(cx).await?).await?;
+    let Plan { topics, to, defaults, settings, mirrors, when, later } =
+        plan(cx, operator, &survey::cluster(cx).await?, as_of).await?;
     journal::write(cx).await?;
-    fence::take_manifests(cx, owner, &topics).await?;
+    if let Some(time) = as_of {
+        as_of::announce(cx, to.generation, time).await?;
+    }
+    fence::take_manifests(cx, owner, &topics, when).await?;
     let topics = topics.into_iter().map(|topic| (topic.id, topic.saved));
-    let mut topics = survey::topics(cx, topics.collect(), to).await?;
+    let mut topics = survey::topics(cx, topics.collect(), to, When::default()).await?;
     if cx.order.skip_damaged {
         let shortened = survey::check(cx, &mut topics).await?;
         journal::write(cx).await?;
@@ -209,7 +272,8 @@ async fn write(cx: &Context, operator: &Operator) -> Result<()> {
     let overrides = missing(&topics, &*cx.image().await?);
     metadata::write(cx, &overrides).await?;
     load::records(cx, &topics).await?;
-    groups::write(cx, groups::read(cx, &topics).await?).await?;
+    handover::backups(cx, owner, &topics).await?;
+    groups::write(cx, groups::read(cx, &topics, when).await?).await?;
     let image = cx.image().await?;
     for topic in &mut topics {
         topic.replicas = image.topic_by_id(topic.id).map_or(0, |own| own.replication_factor);
@@ -217,6 +281,7 @@ async fn write(cx: &Context, operator: &Operator) -> Result<()> {
     topics::describe(&topics, to.brokers, &mut cx.report.borrow_mut());
     let graces = defaults.graces(&topics, cx.host.now(), &mut cx.report.borrow_mut());
     metadata::grant(cx, &graces).await?;
+    metadata::retire(cx, &later).await?;
     fence::take_cluster(cx, owner).await?;
     journal::write(cx).await?;
     metadata::open(cx, &topics, &mirrors).await?;

@@ -13,10 +13,12 @@ use corelog_remote::keys::{self, Key};
 use corelog_remote::manifest::{RemoteLog, RemoteManifest};
 use corelog_remote::store::Operation;
 
+use super::archive::Archive;
 use super::bucket::Bucket;
 use super::context::{Context, all};
 use super::objects::Source;
 use crate::error::{Error, Result};
+use crate::plan::as_of::When;
 use crate::plan::topics::{Destination, Planned, Saved};
 
 pub(super) async fn cluster(cx: &Context) -> Result<ClusterObject> {
@@ -101,7 +103,7 @@ pub(super) async fn metadata(cx: &Context, cluster: &ClusterObject) -> Result<Sa
     Ok(saved)
 }
 
-async fn read_snapshot(cx: &Context, one: SnapshotRef) -> Result<Option<Image>> {
+pub(super) async fn read_snapshot(cx: &Context, one: SnapshotRef) -> Result<Option<Image>> {
     let (key, loss) = (keys::snapshot(&one), "the admin changes that only this snapshot has");
     let decode = |bytes: Bytes| {
         one.verify(&bytes)?;
@@ -147,8 +149,7 @@ async fn topic_object(
     id: TopicId,
 ) -> Result<Option<(TopicId, TopicObject)>> {
     let (key, known) = (keys::topic(id), saved.snapshot.topic_by_id(id));
-    let is_deleted = saved.snapshot.was_removed(id)
-        || saved.flags.range((id, String::new())..).next().is_some_and(|flag| flag.0 == id);
+    let is_deleted = saved.snapshot.was_removed(id) || saved.is_flagged(id);
     let loss = match known {
         Some(topic) => format!("the changes of topic {} since the snapshot", topic.name),
         None => format!("the topic with the id {id}"),
@@ -170,11 +171,12 @@ pub(super) async fn topics(
     cx: &Context,
     topics: Vec<(TopicId, TopicObject)>,
     to: Destination,
+    when: When,
 ) -> Result<Vec<Planned>> {
     cx.step("reading the manifests", topics.iter().map(|one| u64::from(one.1.partitions)).sum());
     let reads = topics.iter().flat_map(|(id, saved)| {
         let partition = move |n| TopicPartition { topic: *id, index: PartitionIndex(n) };
-        (0..saved.partitions).map(move |n| manifest(cx, &saved.name, partition(n)))
+        (0..saved.partitions).map(move |n| state(cx, saved, partition(n), when))
     });
     let mut manifests = all(reads).await?.into_iter();
     let planned = topics.into_iter().map(|topic| {
@@ -184,14 +186,37 @@ pub(super) async fn topics(
     Ok(planned.collect())
 }
 
-async fn manifest(
+/// A partition's manifest, with the log that is restored.
+async fn state(
+    cx: &Context,
+    topic: &TopicObject,
+    partition: TopicPartition,
+    when: When,
+) -> Result<Option<RemoteManifest>> {
+    let mut archive = Archive::open(cx, &topic.name, partition).await?;
+    cx.advance(1);
+    let Some(manifest) = archive.manifest.clone() else { return Ok(None) };
+    let empty = RemoteLog::starting_at(manifest.log.end);
+    let log = match when.as_of {
+        Some(time) => archive.resolve(time).await?.map_or(empty, |state| state.log),
+        None if when.replaces(tiered::is_true(topic.configs.get(tiered::ENABLE))) => empty,
+        None => {
+            let (name, index) = (&topic.name, partition.index.0);
+            let loss = || format!("all records of {name}-{index}: its leader made no backups");
+            cx.report.borrow_mut().lost.extend((manifest.is_ended() && !when.is_ended).then(loss));
+            return Ok(Some(manifest));
+        }
+    };
+    Ok(Some(RemoteManifest { log, ..manifest }))
+}
+
+pub(super) async fn manifest(
     cx: &Context,
     name: &str,
     partition: TopicPartition,
 ) -> Result<Option<RemoteManifest>> {
     let (bucket, key) = (Bucket(cx), keys::manifest(partition));
     let found = bucket.get(&key).await?;
-    cx.advance(1);
     match found.map(|bytes| RemoteManifest::decode(partition, &bytes?)) {
         Some(Ok(manifest)) => Ok(Some(manifest)),
         // A leader writes the manifest before any object.

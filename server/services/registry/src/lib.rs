@@ -13,6 +13,7 @@ mod store;
 
 mod catalog;
 mod decide;
+pub mod history;
 pub mod index;
 mod room;
 mod state;

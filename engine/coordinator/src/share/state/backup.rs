@@ -15,6 +15,12 @@ impl Backup {
         self.0.apply(record, Offset::ZERO);
     }
 
+    /// About the memory of the states.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        self.0.bytes()
+    }
+
     /// The states, each truncated to the end of its log. A partition without an end is left out.
     pub fn lowered(
         &self,

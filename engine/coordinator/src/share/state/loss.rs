@@ -35,7 +35,7 @@ impl Progress {
     }
 
     /// Forgets the records from `end` on.
-    pub(super) fn truncate(&mut self, end: Offset) {
+    pub fn truncate(&mut self, end: Offset) {
         self.start = self.start.min(end);
         self.batches.retain(|batch| batch.first < end);
         if let Some(batch) = self.batches.last_mut() {

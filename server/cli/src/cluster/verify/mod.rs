@@ -5,6 +5,7 @@ mod committed;
 mod compare;
 mod remote;
 mod scan;
+mod unsaved;
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -8,11 +8,11 @@ use corelog_restore::report::Report;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::error_code::ErrorCode::{ClusterAuthorizationFailed, TopicAuthorizationFailed};
 use corelog_wire::messages::describe_log_dirs::{
-    DescribableLogDirTopic, DescribeLogDirsRequest, VerifiedRange,
+    DescribableLogDirTopic, DescribeLogDirsRequest, RemoteLogFacts, VerifiedRange,
 };
 use serde::Serialize;
 
-use super::{Finding, Target, VerifyArguments, scan};
+use super::{Finding, Target, VerifyArguments, scan, unsaved};
 use crate::client::{Cluster, Topic};
 use crate::cluster::nodes::symptom;
 use crate::cluster::{print_verdict, size};
@@ -28,6 +28,9 @@ struct Verdict {
     /// The sound objects, and their length.
     objects: usize,
     bytes: u64,
+    /// The same for what only the history has.
+    history_objects: usize,
+    history_bytes: u64,
     findings: Vec<Finding>,
 }
 
@@ -36,12 +39,12 @@ pub(super) fn run(
     topics: &[Topic],
     arguments: &VerifyArguments,
 ) -> Result<ExitCode, Failure> {
-    let mut verdict = Verdict::default();
+    let (mut verdict, interval_ms) = (Verdict::default(), unsaved::interval_ms(cluster));
     for Topic { name, .. } in topics {
         let Some(topic) = &cluster.find_topic(name)? else { continue };
         for partition in &topic.partitions {
             let target = Target { topic, partition, is_compacted: false };
-            if let Err(why) = verdict.add(cluster, target) {
+            if let Err(why) = verdict.add(cluster, target, interval_ms) {
                 if why.has_code(ClusterAuthorizationFailed)
                     || why.has_code(TopicAuthorizationFailed)
                 {
@@ -52,7 +55,7 @@ pub(super) fn run(
             }
         }
     }
-    if arguments.topic.is_none() && verdict.partitions > 0 {
+    if arguments.topic.is_none() && (verdict.partitions > 0 || interval_ms.is_some()) {
         verdict.add_metadata(cluster);
     }
     verdict.healthy = verdict.findings.is_empty();
@@ -60,7 +63,7 @@ pub(super) fn run(
 }
 
 impl Verdict {
-    /// Checks the objects of no partition, which only the code of a restore reads.
+    /// Checks the metadata and the history, which only the code of a restore reads.
     fn add_metadata(&mut self, cluster: &mut Cluster) {
         let mut add = |kind: &'static str, problem: String, remedy: &str| {
             let (topic, remedy) = (String::new(), remedy.to_owned());
@@ -69,6 +72,7 @@ impl Verdict {
         let order = Order { dry_run: true, skip_damaged: true, verify: true, ..Order::default() };
         match orders::follow::<Report>(cluster, order) {
             Ok(report) => {
+                (self.history_objects, self.history_bytes) = report.verified.unwrap_or_default();
                 for loss in report.lost {
                     add("damaged", loss, "put back a sound version of the object");
                 }
@@ -84,10 +88,26 @@ impl Verdict {
         }
     }
 
-    fn add(&mut self, cluster: &mut Cluster, target: Target<'_>) -> Result<(), Failure> {
+    fn add(
+        &mut self,
+        cluster: &mut Cluster,
+        target: Target<'_>,
+        interval_ms: Option<i64>,
+    ) -> Result<(), Failure> {
         let (name, index) = (&target.topic.name, target.partition.index);
         let leader = target.topic.leader(index)?;
-        let Some(end) = remote_end(cluster, target, leader)? else { return Ok(()) };
+        let facts = remote_facts(cluster, target, leader)?;
+        if let Some((problem, remedy)) =
+            interval_ms.and_then(|ms| unsaved::problem(name, facts.as_ref(), ms))
+        {
+            self.findings.push(target.finding("unsaved", leader, problem, remedy));
+        }
+        // Uploads do not prolong the verification.
+        let end = match facts {
+            None => return Ok(()),
+            Some(facts) if facts.remote_end_offset < 0 => i64::MAX,
+            Some(facts) => facts.remote_end_offset.max(facts.local_start_offset),
+        };
         self.partitions += 1;
         let mut from = 0;
         loop {
@@ -124,13 +144,12 @@ fn what() -> String {
     "the objects cannot be verified".to_owned()
 }
 
-/// Where the verification ends, so that uploads do not prolong it. `None` if the partition uses no
-/// store, as on a broker that would ignore `verify_remote`.
-fn remote_end(
+/// `None` if the partition uses no store, as on a broker that would ignore `verify_remote`.
+fn remote_facts(
     cluster: &mut Cluster,
     target: Target<'_>,
     leader: i32,
-) -> Result<Option<i64>, Failure> {
+) -> Result<Option<RemoteLogFacts>, Failure> {
     let (topic, partitions) = (target.topic.wire_name(), vec![target.partition.index]);
     let topics = Some(vec![DescribableLogDirTopic { topic, partitions }]);
     let request = DescribeLogDirsRequest { topics, include_remote: true, ..Default::default() };
@@ -139,16 +158,22 @@ fn remote_end(
     let topics = response.results.into_iter().flat_map(|directory| directory.topics);
     let log = topics.flat_map(|topic| topic.partitions).find(|log| !log.is_future_key);
     let log = log.ok_or_else(|| Failure::Replica("the replica is offline".to_owned()))?;
-    Ok(log.remote.map(|facts| match facts.remote_end_offset {
-        ..0 => i64::MAX,
-        end => end.max(facts.local_start_offset),
-    }))
+    Ok(log.remote)
 }
 
 impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (objects, bytes) = (counted(self.objects, "object"), size(self.bytes));
-        write!(f, "read {objects} of {} ({bytes}): ", counted(self.partitions, "partition"))?;
+        write!(f, "read {objects} of {} ({bytes})", counted(self.partitions, "partition"))?;
+        if self.history_objects > 0 {
+            write!(
+                f,
+                ", and {} of the history ({})",
+                self.history_objects,
+                size(self.history_bytes)
+            )?;
+        }
+        f.write_str(": ")?;
         match self.findings.len() {
             0 if self.partitions == 0 => f.write_str("nothing is tiered or backed up")?,
             0 => f.write_str("no damage")?,
