@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use crate::client::Cluster;
 use crate::consume::time::write_time;
 use crate::failure::{self, Failure};
-use crate::progress;
+use crate::{embedded, progress};
 
 /// The pauses between two questions grow with the job's age, from the first to the second.
 const FIRST_POLL: Duration = Duration::from_millis(10);
@@ -31,6 +31,10 @@ pub(super) fn follow<R: DeserializeOwned>(
             Answer::Working(now) => show(now, &mut shown),
             Answer::Failed(why) => return Err(Failure::Declined(why)),
             Answer::Done(report) => return Ok(report),
+        }
+        if embedded::is_cancelled() {
+            let why = "the command is cancelled, but its job goes on in the broker";
+            return Err(Failure::Declined(why.to_owned()));
         }
         thread::sleep((began.elapsed() / 20).clamp(FIRST_POLL, POLL));
     }

@@ -52,6 +52,7 @@ const RIGHTS: &[(&str, [&str; 4])] = &[
     ("topic skip-damage", ["DELETE", "", "", ""]),
     ("topic purge", ["", "", "", "DESCRIBE and ALTER"]),
     ("topic reclaim", ["DESCRIBE", "", "", "ALTER"]),
+    ("topic restore", ["", "", "", "ALTER and ALTER_CONFIGS"]),
     ("topic move", ["DESCRIBE", "", "", "ALTER"]),
     ("topic grow", ["ALTER", "", "", ""]),
     ("topic list", ["DESCRIBE", "", "", "DESCRIBE"]),

@@ -63,7 +63,7 @@ impl Host for BrokerHost {
             has_backups: config.remote.backup_interval_ms.is_some(),
             keep_ms: config.remote.backup_keep_ms,
             internal_replicas: config.groups.topic.replication_factor.unsigned_abs(),
-            memory_bytes: (config.memory.total / 8).clamp(16 << 20, 128 << 20) as u32,
+            memory_bytes: (config.memory.total / 4).clamp(16 << 20, 128 << 20) as u32,
             request_bytes: config.connections.request_max_bytes,
             policy: config.security.authorizer.clone(),
         }

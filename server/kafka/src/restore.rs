@@ -3,6 +3,9 @@
 use bytes::Bytes;
 use corelog_core::acl::{Operation, host_text};
 use corelog_core::finding::Finding;
+use corelog_core::metadata::Image;
+use corelog_core::tiered::is_restoring;
+use corelog_core::tiered::restores::{Restore, is_unfinished};
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_log_dirs::DescribeLogDirsResponse;
@@ -34,4 +37,23 @@ pub(crate) fn finding(broker: &Broker) -> Option<Finding> {
     let problem = "a restore is unfinished, so topics and groups are closed to clients";
     let remedy = "run `corelog cluster restore`, which shows the progress or resumes";
     broker.is_restoring().then(|| Finding::fault("restoring", problem, remedy))
+}
+
+/// The topics whose restore runs or has stopped. It looks at every topic, so no shard calls it.
+pub(crate) fn topic_findings(image: &Image) -> Vec<Finding> {
+    let unfinished = image.topics().filter(|topic| is_unfinished(&topic.configs));
+    let findings = unfinished.filter(|_| !is_restoring(image)).map(|topic| {
+        let name = &topic.name;
+        let command = match Restore::of(image, topic.id) {
+            Some(origin) => origin.command(name),
+            None => format!("corelog topic restore NAME --as {name}"),
+        };
+        let problem = format!("the restore of the topic {name} is unfinished, so it is read-only");
+        let remedy = format!(
+            "run `{command}`, which shows the progress or resumes; or give up with `corelog topic \
+             delete {name}`"
+        );
+        Finding::fault("topic_restoring", problem, remedy)
+    });
+    findings.collect()
 }

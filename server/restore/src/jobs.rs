@@ -39,6 +39,8 @@ struct Job {
     progress: watch::Receiver<Progress>,
     /// The final answer, and whether that is the command's result.
     end: Arc<OnceLock<(Bytes, bool)>>,
+    /// Whether a command has got that answer.
+    is_heard: bool,
 }
 
 impl Jobs {
@@ -71,13 +73,16 @@ impl Jobs {
             return Some((answer, None));
         }
         let line = order.audit_line();
-        recent.push(self.start(order, operator));
+        let id = recent.unheard(&order).unwrap_or(order.id);
+        recent.push(self.start(order, id, operator));
         Some((encode::<()>(&Answer::Working(Progress::default())), line))
     }
 
-    fn start(&self, order: Order, operator: Operator) -> Job {
+    /// The job works under `id`, by which it recognizes what it has completed before.
+    fn start(&self, order: Order, id: u64, operator: Operator) -> Job {
         let ((sender, progress), end) = (watch::channel(Progress::default()), Arc::default());
-        let job = Job { first: order.clone(), commands: [order.id].into(), progress, end };
+        let (commands, order) = (VecDeque::from([order.id]), Order { id, ..order });
+        let job = Job { first: order.clone(), commands, progress, end, is_heard: false };
         let (host, memory, end) = (self.host.clone(), self.memory.clone(), job.end.clone());
         let work = Box::new(move || {
             let ended = match runtime::Builder::new_current_thread().enable_all().build() {
@@ -113,6 +118,13 @@ impl Recent {
         waits.then(|| encode::<()>(&Answer::Working(Progress { step, ..Progress::default() })))
     }
 
+    /// The id of the same order, if its command died before the job ended. The repeated command
+    /// then succeeds, and does not find the name of its own topic in use.
+    fn unheard(&self, order: &Order) -> Option<u64> {
+        let last = self.0.iter().rfind(|job| job.is_for(order));
+        last.filter(|job| !job.is_heard).map(|job| job.first.id)
+    }
+
     fn push(&mut self, job: Job) {
         if self.0.iter().filter(|job| !job.runs()).count() >= RESULTS {
             let oldest = self.0.iter().position(|job| !job.runs());
@@ -140,6 +152,7 @@ impl Job {
         let Some((answer, is_result)) = self.end.get() else {
             return encode::<()>(&Answer::Working(self.progress.borrow().clone()));
         };
+        self.is_heard = true;
         self.commands.retain(|id| *is_result || *id != command);
         answer.clone()
     }
@@ -152,7 +165,7 @@ mod tests {
 
     fn job(first: &Order) -> Job {
         let (progress, end) = (watch::channel(Progress::default()).1, Arc::default());
-        Job { first: first.clone(), commands: [first.id].into(), progress, end }
+        Job { first: first.clone(), commands: [first.id].into(), progress, end, is_heard: false }
     }
 
     fn topic(id: u64, name: &str) -> Order {
@@ -168,7 +181,10 @@ mod tests {
         recent.push(ended);
         assert_eq!(recent.answer(&second), None);
         recent.push(job(&second));
+        let repeated = Order { id: 2, ..Order::default() };
+        assert_eq!(recent.unheard(&repeated), Some(first.id));
         assert_eq!(recent.answer(&first), Some(done.clone()));
+        assert_eq!(recent.unheard(&repeated), None);
         assert!(recent.answer(&second).is_some_and(|answer| answer != done));
     }
 

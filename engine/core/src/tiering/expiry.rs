@@ -2,8 +2,9 @@
 
 use std::ops::Range;
 
-use crate::id::{Instant, Offset};
+use crate::id::{Instant, Offset, Timestamp};
 use crate::remote::history::{Deadline, History, hull};
+use crate::tiered::restores;
 use crate::tiering::objects::read_changes;
 use crate::tiering::pool::Receiver;
 use crate::tiering::visit::{Step, Visit};
@@ -18,8 +19,12 @@ pub(super) struct Expiry {
 
 impl Expiry {
     /// A jump of the clock counts as it does for retention. Changes from a clock that was ahead
-    /// are over once this leader has known them for their keep time.
+    /// are over once this leader has known them for their keep time. Nothing is over while a
+    /// restore reads the topic.
     pub(super) fn deadline(&mut self, history: &History, v: &Visit<'_, '_>) -> Deadline {
+        if restores::is_source(v.cx.placement.image(), v.partition.topic) {
+            return Deadline { time: Timestamp::NONE, count: 0 };
+        }
         let (keep_ms, now) = (history.longest_keep_ms(), v.now());
         self.doubted.take_if(|(count, _)| *count <= history.expired);
         let latest = v.time.wall.0.saturating_add_unsigned(keep_ms);

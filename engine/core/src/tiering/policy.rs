@@ -6,7 +6,7 @@ use crate::log::Log;
 use crate::metadata::Image;
 use crate::metadata::name::{TRANSACTION_STATE, is_internal};
 use crate::position::Boundary;
-use crate::tiered;
+use crate::tiered::{self, restores};
 
 /// The settings whose change restarts a partition's duties.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,6 +25,8 @@ pub(super) struct Policy {
     /// The log has the offsets of groups, or the state of queues.
     pub(super) has_positions: bool,
     pub(super) is_restoring: bool,
+    /// The restore of its topic waits for its uploads and for the deletion of its segments.
+    pub(super) is_loading: bool,
 }
 
 impl Policy {
@@ -36,6 +38,11 @@ impl Policy {
         let was_tiered = config.deletes_on_disable || topic.configs.contains_key(tiered::ENABLE);
         let may_have_objects = store.is_some() && (was_tiered || tiered::has_backup_objects(image));
         if !(log.is_tiered() || backup_ms.is_some() || may_have_objects) {
+            return None;
+        }
+        // A half-loaded topic is not saved, so that giving it up leaves nothing in the store.
+        let is_loading = restores::is_unfinished(&topic.configs) && !tiered::is_restoring(image);
+        if is_loading && !log.is_tiered() {
             return None;
         }
         let name = &*topic.name;
@@ -57,6 +64,7 @@ impl Policy {
             tail_ms: tail_ms.filter(|_| uploads),
             has_positions: is_internal(name),
             is_restoring,
+            is_loading,
         })
     }
 

@@ -19,6 +19,9 @@ use crate::tiering::visit::Visit;
 /// A shorter delay of a backup is no fault, whatever the interval.
 const LEAST_LATE_MS: u64 = 10_000;
 
+/// The longest pause between two rounds while a restore loads a tiered log.
+const LOADING_ROUND_MS: u64 = 250;
+
 /// What the duties assume. When any of it changes, they begin again, and abandon their requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Tenure {
@@ -67,7 +70,8 @@ impl Replica {
     pub(super) fn poll(&mut self, v: &mut Visit<'_, '_>) {
         v.is_round = self.next_round <= v.now();
         if v.is_round {
-            self.next_round = v.now().plus_ms(v.limits().task_interval_ms.max(1));
+            let most = if v.policy.is_loading { LOADING_ROUND_MS } else { u64::MAX };
+            self.next_round = v.now().plus_ms(v.limits().task_interval_ms.clamp(1, most));
         }
         v.wake_at(self.next_round);
         let local = v.local_start();

@@ -1,7 +1,7 @@
 //! Checks a downloaded object, and makes its batches fit for a copied log.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use bytes::{Buf, Bytes, BytesMut};
 use corelog_base::id::{Offset, ProducerId, Timestamp};
@@ -141,13 +141,21 @@ impl Walk {
     }
 }
 
-/// Verifies an object, and returns where it ends without the first batch that has a timestamp
-/// after `time`, and without all that follow.
-pub fn cut(object: &ObjectRef, bytes: &[u8], time: Timestamp) -> Result<Offset, Malformed> {
+/// Verifies an object, and returns the end of its last batch with a timestamp in `times` that
+/// precedes all batches with later ones.
+pub fn cut(
+    object: &ObjectRef,
+    bytes: &[u8],
+    times: RangeInclusive<Timestamp>,
+) -> Result<Option<Offset>, Malformed> {
     object::verify(object, bytes)?;
-    let (mut walk, mut end) = (Walk::of(object), object.name.base);
-    while let Some((header, _)) = walk.next(bytes)?.filter(|next| next.0.max_timestamp <= time) {
-        end = end.max(header.next_offset());
+    let (mut walk, mut end) = (Walk::of(object), None);
+    while let Some((header, _)) = walk.next(bytes)? {
+        if header.max_timestamp > *times.end() {
+            break;
+        } else if header.max_timestamp >= *times.start() {
+            end = Some(header.next_offset());
+        }
     }
     Ok(end)
 }

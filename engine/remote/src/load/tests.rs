@@ -223,7 +223,9 @@ fn a_cut_aborts_only_what_was_undecided() {
         let at = chance.below(source.objects.len());
         let (object, saved) = (source.objects[at], source.objects[chance.below(at + 1)].name.base);
         let time = Timestamp(object.name.base.0 + chance.below(10) as i64);
-        let end = cut(&object, &source.store[&object.name], time).unwrap();
+        let bytes = &source.store[&object.name];
+        assert_eq!(cut(&object, bytes, Timestamp(object.end.0)..=Timestamp(i64::MAX)), Ok(None));
+        let end = cut(&object, bytes, Timestamp(0)..=time).unwrap().unwrap_or(object.name.base);
         let log = load(&source, &source.plan(Offset::ZERO, end, saved), SETTINGS, chance).unwrap();
         let all = outcomes(&source.batches);
         let was_saved = |marker: Offset| all.range(..saved).any(|(_, one)| one.0 == marker);

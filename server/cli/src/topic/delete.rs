@@ -4,6 +4,7 @@ use std::fmt;
 
 use clap::Args;
 use corelog_core::metadata::protection::SCHEMAS;
+use corelog_core::mirror::RESTORE;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_topics::{
     DeleteTopicState, DeleteTopicsRequest, DeleteTopicsResponse,
@@ -68,7 +69,7 @@ pub(super) fn run(arguments: &DeleteArguments) -> Result<(), Failure> {
         let object = "all schemas of the registry, without which their records cannot be decoded";
         confirm(client.output, "delete", object)?;
     }
-    let (id, mirror) = (topic.id, mirror_of(&mut cluster, &topic));
+    let (id, mirror) = (topic.id, mirror_of(&mut cluster, &topic).filter(|name| name != RESTORE));
     cluster.changing(
         |failure| matches!(failure, Failure::NoTopic(_)),
         |cluster| {

@@ -17,6 +17,7 @@ mod open;
 mod purge;
 mod reclaim;
 mod replicas;
+mod restore;
 mod retention;
 mod sizes;
 mod skip_damage;
@@ -67,6 +68,8 @@ pub(super) enum TopicCommand {
     SkipDamage(skip_damage::SkipDamageArguments),
     /// Make a tiered topic continue its remote log, after a conflict has stopped its uploads.
     Reclaim(reclaim::ReclaimArguments),
+    /// Bring a topic back from the backup: a deleted one, or any as it was at some time.
+    Restore(restore::RestoreArguments),
     /// Delete a topic with all its records.
     Delete(delete::DeleteArguments),
     /// Show what the backup can restore, from when to when, and of deleted topics too.
@@ -89,6 +92,7 @@ pub(super) fn run(command: TopicCommand) -> Result<(), Failure> {
         TopicCommand::Move(arguments) => move_replica::run(&arguments),
         TopicCommand::DeleteRecords(arguments) => delete_records::run(&arguments),
         TopicCommand::Reclaim(arguments) => reclaim::run(&arguments),
+        TopicCommand::Restore(arguments) => restore::run(arguments),
         TopicCommand::SkipDamage(arguments) => skip_damage::run(&arguments),
         TopicCommand::Delete(arguments) => delete::run(&arguments),
         TopicCommand::History(arguments) => history::run(&arguments),

@@ -174,7 +174,12 @@ async fn ask_shards(call: &Call, wants_findings: bool, wants_autopilot: bool) ->
         of_shards.merge(monitor.survey_mirrors().await.findings);
         of_shards.add_all(restore::finding(broker).into_iter());
         broker.creations.add_findings(broker.shard.instant(), &broker.image(), &mut of_shards);
-        found.findings = broker.shard.offload(move || monitor.with_file_findings(of_shards)).await;
+        let image = broker.image();
+        let complete = move || {
+            of_shards.add_all(restore::topic_findings(&image).into_iter());
+            monitor.with_file_findings(of_shards)
+        };
+        found.findings = broker.shard.offload(complete).await;
     }
     found
 }

@@ -3,7 +3,7 @@
 use corelog_core::io::mirrored::InvalidCopy;
 use corelog_core::io::request::MirrorRefusal;
 use corelog_core::metadata::Topic;
-use corelog_core::mirror::mirror_of;
+use corelog_core::mirror::{RESTORE, mirror_of};
 use corelog_wire::error_code::ErrorCode;
 
 use super::ApiError;
@@ -15,6 +15,11 @@ pub(crate) fn refusal(refusal: MirrorRefusal, topic: Option<&Topic>) -> ApiError
         (MirrorRefusal::Sealing, _) | (MirrorRefusal::ReadOnly, Some(None)) => ApiError::new(
             ErrorCode::NotEnoughReplicas,
             "The topic has left its mirror, and is about to accept writes; retry after a pause.",
+        ),
+        (MirrorRefusal::ReadOnly, Some(Some(RESTORE))) => ApiError::new(
+            ErrorCode::NotEnoughReplicas,
+            "The topic is being restored, and accepts writes once that is complete; see `corelog \
+             cluster status`.",
         ),
         (MirrorRefusal::ReadOnly, mirror) => {
             let name = mirror.flatten().unwrap_or("NAME");

@@ -13,6 +13,7 @@ pub(crate) mod settings;
 #[cfg(test)]
 mod tests;
 pub(crate) mod timeline;
+pub(crate) mod topic;
 pub(crate) mod topics;
 
 use corelog_base::id::Timestamp;

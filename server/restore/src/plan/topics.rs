@@ -168,7 +168,7 @@ impl Planned {
         configs
     }
 
-    fn report(&self) -> TopicReport {
+    pub(crate) fn report(&self) -> TopicReport {
         let partitions = self.partitions().map(|(partition, log)| PartitionReport {
             partition: partition.index.0,
             start_offset: log.start.0,

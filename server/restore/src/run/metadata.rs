@@ -24,7 +24,7 @@ use crate::plan::topics::Planned;
 /// The limits of one command.
 const RECORDS: usize = 1_000;
 const RECORD_BYTES: usize = 256 << 10;
-const PARTITIONS: usize = 2_000;
+pub(super) const PARTITIONS: usize = 2_000;
 
 pub(super) async fn command(cx: &Context, command: TieringCommand) -> Result<()> {
     assert!(!cx.order.dry_run, "a dry run writes nothing");
@@ -86,10 +86,10 @@ pub(super) async fn create(cx: &Context, topics: &[Planned]) -> Result<()> {
     cx.image_with(|image| topics.iter().all(|topic| exists(image, topic))).await.map(drop)
 }
 
-async fn delete(cx: &Context, topic: &Topic) -> Result<()> {
+pub(super) async fn delete(cx: &Context, topic: &Topic) -> Result<()> {
     let topics = vec![DeleteTopicState { name: None, topic_id: Uuid(topic.id.0) }];
     let request = DeleteTopicsRequest { topics, timeout_ms: TIMEOUT_MS, ..Default::default() };
-    let what = format!("replacing this cluster's own {}", topic.name);
+    let what = format!("deleting this cluster's topic {}", topic.name);
     let attempt = async || {
         let results = cx.client.call(Target::Controller, &request).await?.responses;
         let mut results = results.iter().filter(|one| one.error_code != ErrorCode::UnknownTopicId);

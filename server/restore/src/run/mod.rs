@@ -16,12 +16,14 @@ mod load;
 mod metadata;
 mod objects;
 mod origin;
+mod past;
 mod positions;
 mod purge;
 mod retention;
 mod subjects;
 mod survey;
 mod timeline;
+mod topic;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -111,7 +113,7 @@ async fn perform(cx: &Context, operator: &Operator) -> Result<Bytes> {
         }
         Task::Group(group) => done(&Box::pin(positions::restore(cx, group)).await?),
         Task::Subjects(names) => done(&Box::pin(subjects::find(cx, names)).await?),
-        Task::Topic(_) => return Err(Error::Final("this broker restores no topic".to_owned())),
+        Task::Topic(order) => done(&Box::pin(topic::restore(cx, order)).await?),
     })
 }
 

@@ -1,10 +1,13 @@
 //! The topics that `corelog topic restore` has made, and what each is a copy of.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::Bound::{Included, Unbounded};
+use std::sync::Arc;
 
 use crate::id::{Timestamp, TopicId};
-use crate::metadata::image::Image;
+use crate::metadata::image::{Image, Topic};
 use crate::metadata::record::MAX_STRING;
 
 /// With the id of a restored topic, the reserved cluster config that holds its [`Restore`].
@@ -25,6 +28,8 @@ pub struct Restore {
     pub source_name: String,
     /// The time of its state; `None` for the last state of a deleted topic.
     pub time: Option<Timestamp>,
+    /// When the restore was first planned. It is also the `time` of a live topic's present state.
+    pub planned: Timestamp,
     /// A hash of the objects. A load is continued only from the same ones.
     pub fingerprint: u64,
     /// The order that has worked on it last.
@@ -51,6 +56,7 @@ impl Restore {
             source: TopicId::parse(words.next()?)?,
             source_name: words.next()?.to_owned(),
             time: words.next()?.parse().ok().map(Timestamp),
+            planned: Timestamp(words.next()?.parse().ok()?),
             fingerprint: words.next()?.parse().ok()?,
             order: words.next()?.parse().ok()?,
             has_groups: words.next()?.parse().ok()?,
@@ -73,13 +79,10 @@ impl Restore {
 impl fmt::Display for Restore {
     /// The value of its config.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Restore { source, source_name, fingerprint, order, has_groups, skips_damage, .. } =
-            self;
+        let Restore { source, source_name, planned, fingerprint, order, .. } = self;
         let time = self.time.map_or_else(|| "last".to_owned(), |time| time.0.to_string());
-        write!(
-            f,
-            "{source} {source_name} {time} {fingerprint} {order} {has_groups} {skips_damage}"
-        )?;
+        write!(f, "{source} {source_name} {time} {} {fingerprint} {order}", planned.0)?;
+        write!(f, " {} {}", self.has_groups, self.skips_damage)?;
         let mut bytes = 0;
         for line in &self.lost {
             bytes += line.len() + 1;
@@ -104,26 +107,27 @@ pub fn is_unfinished(configs: &BTreeMap<String, String>) -> bool {
     configs.get(WRITER.0).is_some_and(|name| name == WRITER.1)
 }
 
-/// The configs of all restored topics, each with that topic's id and its value.
-fn all(image: &Image) -> impl Iterator<Item = (&String, Option<TopicId>, &String)> {
-    let from_prefix = image.tiering_configs().range(PREFIX.to_owned()..);
-    from_prefix
-        .map_while(|(name, value)| Some((name, TopicId::parse(name.strip_prefix(PREFIX)?), value)))
+/// The names and values of the configs of all restored topics.
+fn all(image: &Image) -> impl Iterator<Item = (&String, &String)> {
+    let from_prefix = image.tiering_configs().range::<str, _>((Included(PREFIX), Unbounded));
+    from_prefix.take_while(|(name, _)| name.starts_with(PREFIX))
+}
+
+fn topic_of<'a>(image: &'a Image, key: &str) -> Option<&'a Arc<Topic>> {
+    image.topic_by_id(TopicId::parse(key.strip_prefix(PREFIX)?)?)
 }
 
 /// Whether an unfinished restore reads the objects of this topic, which then do not expire.
 #[must_use]
 pub fn is_source(image: &Image, topic: TopicId) -> bool {
-    all(image).any(|(_, id, value)| {
-        id.and_then(|id| image.topic_by_id(id)).is_some_and(|copy| is_unfinished(&copy.configs))
-            && value.split(' ').next().and_then(TopicId::parse) == Some(topic)
-    })
+    let id = LazyCell::new(|| topic.to_string());
+    let mut copies = all(image).filter(|(_, value)| value.starts_with(id.as_str()));
+    copies.any(|(key, _)| topic_of(image, key).is_some_and(|copy| is_unfinished(&copy.configs)))
 }
 
 /// The names of the configs whose topics are deleted.
 pub fn stale(image: &Image) -> impl Iterator<Item = String> {
-    let gone = all(image).filter(|(_, id, _)| id.is_none_or(|id| image.topic_by_id(id).is_none()));
-    gone.map(|(name, ..)| name.clone())
+    all(image).filter(|(key, _)| topic_of(image, key).is_none()).map(|(key, _)| key.clone())
 }
 
 #[cfg(test)]
