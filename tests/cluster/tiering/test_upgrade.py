@@ -6,7 +6,7 @@ from pathlib import Path
 
 from .. import upgrading
 from ..admin import require, until
-from ..commands import corelog
+from ..commands import ask, await_finding, corelog
 from ..mirroring.mirror import Mirror
 from ..mirroring.sites import open_source
 from ..plans import staged
@@ -41,6 +41,8 @@ def roll(current: Path, stage: Stage) -> None:
     stage.cluster.binary = current
     steps = [(first, first), (first, others[0]), *((node, node) for node in others)]
     for upgraded, leader in steps:
+        if upgraded is others[-1]:
+            await_finding(stage, "remote_store", f"broker {upgraded.id} runs an earlier release")
         upgrading.restart(stage, upgraded, current)
         with upgrading.leading(stage, leader):
             tiered.write()
@@ -51,6 +53,11 @@ def roll(current: Path, stage: Stage) -> None:
     corelog(stage, "cluster verify --remote")
     assert copy.promote() == [mirrored.topic]
     assert copy.compare([mirrored.topic])
+    # The history begins without a command.
+    until(lambda: require(ask(stage, "topic history")["keep_ms"], "there is no history"))
+    corelog(stage, f"topic delete {tiered.topic}")
+    (kept,) = ask(stage, f"topic history {tiered.topic}")["topics"]
+    assert kept["deleted_ms"] and kept["from_ms"] and kept["history_bytes"], kept
 
 
 @rolling("upgrade-s3", **MINIO)
