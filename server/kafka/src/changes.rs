@@ -1,8 +1,16 @@
 //! The changes that a request makes to the configs of one resource.
 
-use corelog_config::alteration::AlterOp;
-use corelog_config::setting::Effect;
+use std::collections::BTreeMap;
+
+use corelog_config::alteration::{self, AlterOp};
+use corelog_config::setting::{Effect, Setting};
 use corelog_config::table;
+use corelog_core::metadata::image::Configs;
+use corelog_core::metadata::protection::PROTECTION;
+use corelog_wire::error_code::ErrorCode;
+
+use crate::mirror_rules::is_mirror_config;
+use crate::translate::ApiError;
 
 /// Changes of a resource's settings.
 pub(crate) enum Changes {
@@ -43,6 +51,24 @@ impl Changes {
         match self {
             Changes::Some(some) => some.iter().map(|(name, _)| name.as_str()).collect(),
             Changes::All(all) => all.iter().map(|(name, _)| name.as_str()).collect(),
+        }
+    }
+}
+
+/// The configs after the changes. `find` looks a setting up by its name.
+pub(crate) fn after(
+    find: impl Fn(&str) -> Option<&'static Setting>,
+    from: &Configs,
+    changes: &Changes,
+) -> Result<BTreeMap<String, String>, ApiError> {
+    match changes {
+        Changes::Some(changes) => alteration::apply(find, from, changes)
+            .map_err(|error| ApiError::new(ErrorCode::InvalidConfig, error.to_string())),
+        // A tool that knows no mirrors must not end one, nor lift a protection by omitting it.
+        Changes::All(configs) => {
+            let mut kept = BTreeMap::clone(from);
+            kept.retain(|name, _| is_mirror_config(name) || name == PROTECTION);
+            Ok(kept.into_iter().chain(configs.iter().cloned()).collect())
         }
     }
 }

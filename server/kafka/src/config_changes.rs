@@ -11,8 +11,6 @@ use std::sync::Arc;
 use corelog_core::acl::Operation;
 use corelog_core::io::request::Reply;
 use corelog_core::metadata::command::{AlterConfigs, Alteration, Altered, Configured, Mode};
-use corelog_core::metadata::image::Configs;
-use corelog_core::metadata::protection::PROTECTION;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::refusal::AlterRefusal;
 use corelog_core::metadata::{Command, Image, Outcome, name};
@@ -23,21 +21,19 @@ use corelog_wire::text::Str;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::certificates;
-pub(crate) use crate::changes::Changes;
+pub(crate) use crate::changes::{Changes, after};
 use crate::config_resource::{
     self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_broker, check_subscription,
     unknown_type,
 };
 use crate::limits::{Limit, LogLimit};
 use crate::logger_configs;
-use crate::mirror_rules::{check_alteration, check_forwarded, is_mirror_config};
+use crate::mirror_rules::{check_alteration, check_forwarded};
 use crate::protection;
 use crate::tiering_rules;
 use crate::translate::{self, ApiError, invalid_request};
-use corelog_config::alteration;
 use corelog_config::broker::Config;
 use corelog_config::client_metrics::{self, Subscription, SubscriptionError};
-use corelog_config::setting::Setting;
 use corelog_config::topic::{self, TopicConfig};
 use corelog_config::{group, mirror, table};
 
@@ -186,7 +182,10 @@ pub(crate) async fn check_in_cluster(
     let mut results = decide_locally(call, &resources, mode).await;
     for (resource, result) in resources.iter().zip(&mut results).filter(|(_, it)| it.is_none()) {
         call.broker.shard.yield_if_needed().await;
-        *result = protection::configs::check_forwarded(call, resource).await.err().map(Err);
+        if let ResourceChanges { resource_type, resource_name, changes: Ok(changes) } = resource {
+            let of = (*resource_type, &**resource_name);
+            *result = protection::configs::check_forwarded(call, of, changes).await.err().map(Err);
+        }
     }
     let mut results = results.into_iter();
     let (config, image) = (call.broker.live_config(), call.broker.image());
@@ -440,23 +439,6 @@ fn broker_alteration(
         invalid_request(told.collect::<Vec<_>>().join(" "))
     })?;
     Ok(Alteration { of: Configured::Broker(id), from, to: Arc::new(to) })
-}
-
-pub(crate) fn after(
-    find: impl Fn(&str) -> Option<&'static Setting>,
-    from: &Configs,
-    changes: &Changes,
-) -> Result<BTreeMap<String, String>, ApiError> {
-    match changes {
-        Changes::Some(changes) => alteration::apply(find, from, changes)
-            .map_err(|error| ApiError::new(ErrorCode::InvalidConfig, error.to_string())),
-        // A tool that knows no mirrors must not end one, nor lift a protection by omitting it.
-        Changes::All(configs) => {
-            let mut kept = BTreeMap::clone(from);
-            kept.retain(|name, _| is_mirror_config(name) || name == PROTECTION);
-            Ok(kept.into_iter().chain(configs.iter().cloned()).collect())
-        }
-    }
 }
 
 /// The settings to check: all but those that are not changed by the request and are invalid now,

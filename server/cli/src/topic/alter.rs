@@ -67,15 +67,15 @@ struct Preview<'a> {
 }
 
 pub(super) fn run(arguments: &AlterArguments) -> Result<(), Failure> {
-    let AlterArguments { name, configs, unset, replication_factor, throttle, dry_run, yes, client } =
+    let AlterArguments { name, configs, unset, replication_factor, throttle, client, .. } =
         arguments;
     let changes = Changes::new(configs, unset)?;
     let (mut cluster, topic) = (connect(&client.bootstrap)?, Resource::topic(name));
     let has_configs = !configs.is_empty() || !unset.is_empty();
-    if *dry_run {
+    if arguments.dry_run {
         let loss = stakes::of_change(&mut cluster, &topic, &changes)?;
         return print(client.output, &Preview { name, changes, dry_run: true, loss });
-    } else if has_configs && !yes {
+    } else if has_configs && !arguments.yes {
         stakes::ask_before_change(&mut cluster, &topic, &changes, client.output)?;
     }
     let mut reassignment = None;

@@ -16,7 +16,7 @@ use corelog_wire::error_code::ErrorCode;
 
 use super::{guarded_schemas, is_checked, may_hold_schemas};
 use crate::call::Call;
-use crate::config_changes::{ResourceChanges, after};
+use crate::changes::{Changes, after};
 use crate::config_resource::{BROKER, TOPIC};
 use crate::mirror_rules::Sender;
 use crate::translate::ApiError;
@@ -154,29 +154,28 @@ pub(crate) async fn check(
 /// The same in a cluster.
 pub(crate) async fn check_forwarded(
     call: &Call,
-    resource: &ResourceChanges,
+    (resource_type, name): (i8, &str),
+    changes: &Changes,
 ) -> Result<(), ApiError> {
-    let Some(alteration) = to_check(call, resource) else { return Ok(()) };
+    let Some(alteration) = to_check(call, resource_type, name, changes) else { return Ok(()) };
     let Err(refusal) = check(call, Ok(alteration)).await else { return Ok(()) };
     // Only those who may make the change learn why it is refused.
-    let ResourceChanges { resource_type, resource_name, .. } = resource;
-    call.access().check_configs(Operation::AlterConfigs, *resource_type, resource_name)?;
+    call.access().check_configs(Operation::AlterConfigs, resource_type, name)?;
     Err(refusal)
 }
 
 /// This broker's image may lag, so what a controller can judge is left to that. So are invalid
 /// values.
-fn to_check(call: &Call, resource: &ResourceChanges) -> Option<Alteration> {
-    let (image, name) = (call.broker.image(), &*resource.resource_name);
-    let changes = resource.changes.as_ref().ok()?;
-    if resource.resource_type == BROKER {
+fn to_check(call: &Call, resource_type: i8, name: &str, changes: &Changes) -> Option<Alteration> {
+    let image = call.broker.image();
+    if resource_type == BROKER {
         let id = (!name.is_empty()).then_some(BrokerId(call.broker.id()));
         let from = image.broker_configs(id);
         let to = Arc::new(after(table::find_dynamic, &from, changes).ok()?);
         return Some(Alteration { of: Configured::Broker(id), from, to });
     }
     let found = image.topic(name).filter(|found| is_protected(found) || name == SCHEMAS);
-    let found = found.filter(|_| resource.resource_type == TOPIC)?;
+    let found = found.filter(|_| resource_type == TOPIC)?;
     let (of, from) = (Configured::Topic(found.name.clone()), found.configs.clone());
     let to = Arc::new(after(table::find_topic, &from, changes).ok()?);
     let is_valid = to.iter().all(|(name, value)| {

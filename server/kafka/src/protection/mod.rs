@@ -18,8 +18,10 @@ use corelog_core::settings::cluster::{HISTORY_LEVEL, supports};
 
 use crate::broker::Broker;
 
-/// How long a request waits to learn whether `_schemas` holds schemas.
-const SCHEMAS_WAIT_MS: u64 = 15_000;
+/// How often a request asks whether `_schemas` holds schemas, and how long it waits each time. The
+/// index gives up after a few seconds of failures, until it is asked again.
+const ATTEMPTS: usize = 3;
+const WAIT_MS: u64 = 5_000;
 
 /// `_schemas`, if its schemas protect it. They do not under controllers that lack the config, since
 /// nobody could lift the protection there.
@@ -36,9 +38,13 @@ fn is_checked(image: &Image, is_forwarded: bool) -> bool {
 
 /// Whether `_schemas` holds a schema, or cannot be read.
 async fn may_hold_schemas(broker: &Broker) -> bool {
-    let deadline = broker.shard.instant().plus_ms(SCHEMAS_WAIT_MS);
-    broker.shard.until(deadline, broker.schemas.catch_up().done).await.is_none()
-        || !broker.schemas.is_empty()
+    for _ in 0..ATTEMPTS {
+        let deadline = broker.shard.instant().plus_ms(WAIT_MS);
+        if broker.shard.until(deadline, broker.schemas.catch_up().done).await.is_some() {
+            return !broker.schemas.is_empty();
+        }
+    }
+    true
 }
 
 /// Whether clients must not delete records of this topic. A request looks for schemas only once,
