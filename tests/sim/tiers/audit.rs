@@ -1,4 +1,4 @@
-//! The checks T1 to T6 of `docs/design/simulator.md`, after each turn of a shard and each change of
+//! The checks T1 to T8 of `docs/design/simulator.md`, after each turn of a shard and each change of
 //! the store.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,6 +15,7 @@ use corelog_core::metadata::name::TRANSACTION_STATE;
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::position::{Boundary, Layout, LogVersion, Position};
 use corelog_core::remote::cluster::ClusterObject;
+use corelog_core::remote::history::{Item, Kind};
 use corelog_core::remote::keys::{self, Key};
 use corelog_core::remote::manifest::RemoteManifest;
 use corelog_core::remote::memory::MemoryStore;
@@ -25,6 +26,7 @@ use corelog_core::tiered::{self, ENABLE};
 
 use super::history::History;
 use super::listing::{Listing, Parsed};
+use super::past::{Past, Promise, retired_keys};
 use super::plan::{COPY_DISABLE, is_set, may_tier};
 use super::store::Fate;
 use crate::sim::batch::Batch;
@@ -66,8 +68,12 @@ pub enum TierPath {
     TurnedOff,
     /// A backup was listed from which compaction had removed batches.
     CompactedBackup,
-    /// A backup was replaced.
+    /// A new generation has begun.
     BackupReplaced,
+    /// A retired object was deleted after its keep time.
+    HistoryExpired,
+    /// An earlier state was read that had objects which are retired by now.
+    Recalled,
 }
 
 /// The state of a log at the end of a turn.
@@ -97,6 +103,8 @@ pub(super) struct Audit {
     pub(super) histories: BTreeMap<TopicPartition, History>,
     replicas: BTreeMap<(BrokerId, ShardId, TopicPartition), Replica>,
     parsed: Parsed,
+    /// Those of the brokers with backups, by incarnation.
+    pub(super) promises: BTreeMap<[u8; 16], Promise>,
     /// The keys that were listed when their topics were deleted.
     of_deleted_topics: BTreeSet<String>,
 }
@@ -261,6 +269,9 @@ impl Audit {
         for topic in image.topics().filter(|topic| *topic.name != *TRANSACTION_STATE) {
             for partition in topic.partitions_from(0) {
                 let history = self.histories.entry(partition).or_default();
+                if tiered::purge::pending(image, partition.topic).is_some() {
+                    history.past = Past::default();
+                }
                 let old = std::mem::replace(&mut history.configs, topic.configs.clone());
                 let has_objects = history.tiered().is_some_and(|one| !one.batches.is_empty());
                 if has_objects && is_set(&old, ENABLE) && !is_set(&topic.configs, ENABLE) {
@@ -287,7 +298,14 @@ impl Audit {
                 _ => {}
             },
             Operation::Delete(all) => {
-                all.iter().try_for_each(|key| self.on_deleted(key))?;
+                all.iter().try_for_each(|key| self.on_deleted(key, wall(env)))?;
+                if let Some(Key::Object(id, _) | Key::Page(id, _) | Key::History(id, _)) =
+                    all.first().and_then(|key| keys::parse(key))
+                    && let Some(listing) =
+                        self.histories.get(&id).and_then(|it| it.listing.as_ref())
+                {
+                    retired_keys((id, &listing.manifest), store)?;
+                }
                 check_snapshots(store)?;
             }
             Operation::Get { range: Some(_), .. } => self.reached.push(TierPath::RangeRead),
@@ -315,15 +333,33 @@ impl Audit {
             self.reached.push(TierPath::BackupReplaced);
         }
         self.reached.extend(new.gap().map(|_| TierPath::CompactedBackup));
+        let is_purging = tiered::purge::pending(&self.image, partition.topic).is_some();
+        if let Some(&promise) =
+            self.promises.get(&manifest.claim.incarnation).filter(|_| !is_purging)
+        {
+            history.past.relist(&new, promise, wall(env))?;
+            let found = (store, &mut self.parsed);
+            let then = history.past.recall((partition, manifest), found, (promise, wall(env)))?;
+            if let Some(then) = then {
+                history.check_recalled(&then)?;
+                self.reached
+                    .extend((!then.keys.is_subset(&new.keys)).then_some(TierPath::Recalled));
+            }
+        }
         history.relist(new, wall(env))
     }
 
     /// T3: nothing that is listed is deleted before its topic.
-    fn on_deleted(&mut self, key: &str) -> Check {
+    fn on_deleted(&mut self, key: &str, wall: i64) -> Check {
         let parsed = keys::parse(key);
         let Some(Key::Manifest(id) | Key::Object(id, _) | Key::Page(id, _)) = parsed else {
             return Ok(());
         };
+        if let Some(history) = self.histories.get(&id)
+            && history.past.on_deleted(key, wall)?
+        {
+            self.reached.push(TierPath::HistoryExpired);
+        }
         match self.histories.get(&id).map(|history| &history.listing) {
             None => self.reached.push(TierPath::Swept),
             Some(Some(listing)) if listing.keys.contains(key) => {
@@ -348,6 +384,30 @@ impl Audit {
         })
     }
 
+    /// T7: something that a node's leader has yet to delete, once all keep times are over.
+    pub(super) fn unexpired(&self, node: &Node, store: &MemoryStore) -> Option<String> {
+        self.histories.iter().find_map(|(partition, history)| {
+            let leads = |role| matches!(role, Role::Leader { .. });
+            let mut hosts = node.hosts.iter().filter(|host| host.shard.log(*partition).is_some());
+            hosts.find(|host| leads(host.shard.role(*partition)))?;
+            let (listing, folder) = (history.listing.as_ref()?, keys::folder(*partition) + "/");
+            let past = &listing.manifest.history;
+            if !past.pages.is_empty() || past.changes.iter().any(|it| !it.offsets().is_empty()) {
+                return Some(format!("T7: {partition:?} still has {past:?}"));
+            }
+            let all = store.objects.range(folder.clone()..).map(|(key, _)| key);
+            let left = all.take_while(|key| key.starts_with(&folder)).find(|key| {
+                let is_redundant = |Item { name, kind }| {
+                    !listing.is_tiered()
+                        || kind == Kind::History
+                        || listing.supersedes(name, kind == Kind::Page)
+                };
+                !listing.keys.contains(*key) && Item::of(key).is_some_and(is_redundant)
+            });
+            left.map(|key| format!("T7: {key} is left over"))
+        })
+    }
+
     /// T6: an object of a deleted topic whose keep time is over, or a redundant unlisted one of an
     /// earlier leader. With `keeps_topics` no keep time is over, and no such object may have gone.
     pub(super) fn leftover(&self, store: &MemoryStore, keeps_topics: bool) -> Option<String> {
@@ -364,6 +424,11 @@ impl Audit {
             return Some(format!("{key} of a deleted topic was not kept"));
         }
         let is_deleted = |topic| self.image.topic_by_id(topic).is_none() && !kept.contains(&topic);
+        let mut retired = BTreeMap::new();
+        let mut is_retired = |id: TopicPartition, listing: &Listing, key: &str| {
+            let read = || retired_keys((id, &listing.manifest), store).unwrap_or_default();
+            retired.entry(id).or_insert_with(read).contains(key)
+        };
         let is_left = |key: &&String| match keys::parse(key) {
             Some(Key::Topic(topic) | Key::Kept(topic, _)) => is_deleted(topic),
             Some(Key::History(id, _)) => is_deleted(id.topic),
@@ -377,6 +442,7 @@ impl Audit {
                     name.epoch < one.manifest.claim.epoch
                         && !one.keys.contains(*key)
                         && one.supersedes(name, matches!(parsed, Key::Page(..)))
+                        && !is_retired(id, one, key)
                 })
             }
             _ => false,
@@ -394,12 +460,13 @@ fn lag((log, role): (&Log, Role), history: &History, has_backups: bool) -> Optio
         return Some(format!("{start}..{local} is not local, and {listed:?} is listed"));
     }
     // A transaction that stays open holds back the uploads.
-    if is_set(configs, COPY_DISABLE) || log.last_stable().offset < end.offset {
+    let is_disabled = is_set(configs, COPY_DISABLE);
+    if (is_disabled && !has_backups) || log.last_stable().offset < end.offset {
         return None;
     }
     let closed = end.position.segment;
     let keeps_little = configs.get("local.retention.ms").is_some_and(|ms| ms == "1");
-    if is_tiered && keeps_little && local < closed && closed <= listed.end {
+    if is_tiered && !is_disabled && keeps_little && local < closed && closed <= listed.end {
         return Some(format!("{local}..{closed} is still local"));
     }
     let due = match (has_backups, is_tiered) {

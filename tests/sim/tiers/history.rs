@@ -10,13 +10,14 @@ use corelog_core::id::{LeaderEpoch, Offset};
 use corelog_core::metadata::record::BrokerId;
 
 use super::listing::Listing;
+use super::past::Past;
 use super::plan::{Configs, may_drop};
 use crate::sim::batch::{Batch, Record, resolve};
 use crate::sim::excuse::Excuse;
 use crate::sim::model::Check;
 
 /// The most by which two clocks differ.
-const SKEW_MS: i64 = 400;
+pub(super) const SKEW_MS: i64 = 400;
 
 /// A batch as it was first seen.
 #[derive(Debug)]
@@ -35,6 +36,7 @@ struct Written {
 pub(super) struct History {
     pub(super) configs: Arc<Configs>,
     pub(super) listing: Option<Listing>,
+    pub(super) past: Past,
     /// The log start offset may rise to here.
     pub(super) deletable: Offset,
     /// Whether a rollback of a disk has lost committed records.
@@ -190,6 +192,12 @@ impl History {
         }
         self.listing = Some(new);
         Ok(())
+    }
+
+    /// T8: an earlier state is what the log was at its end, on one branch.
+    pub(super) fn check_recalled(&self, then: &Listing) -> Check {
+        let checked = self.check_committed(then).and_then(|()| self.check_backup(then));
+        checked.map_err(|why| format!("T8: {why}"))
     }
 
     /// T3: the listed batches are committed, lie on one branch, and have the manifest's epochs.

@@ -20,7 +20,7 @@ pub(super) struct Listing {
     pub(super) manifest: RemoteManifest,
     /// Those that end after the manifest's start.
     pub(super) batches: Vec<Rc<Batch>>,
-    /// The objects and pages that must exist, including those of a replaced backup.
+    /// The manifest, and the objects and pages of its log.
     pub(super) keys: BTreeSet<String>,
 }
 
@@ -29,7 +29,7 @@ fn get<'a>(store: &'a MemoryStore, key: &str) -> Result<&'a Bytes, String> {
 }
 
 /// The objects that end after the start. Their keys and those of the pages are added to `used`.
-fn objects(
+pub(super) fn objects(
     (partition, log): (TopicPartition, &RemoteLog),
     store: &MemoryStore,
     used: &mut BTreeSet<String>,
@@ -51,8 +51,7 @@ fn objects(
         }
         used.insert(key);
     }
-    let bytes: u64 = all.iter().map(|one| u64::from(one.bytes)).sum();
-    if bytes == log.bytes { Ok(all) } else { Err(format!("T3: {bytes} bytes are in {log:?}")) }
+    Ok(all)
 }
 
 impl Listing {
@@ -64,8 +63,22 @@ impl Listing {
     ) -> Result<Listing, String> {
         let manifest = RemoteManifest::decode(partition, get(store, &keys::manifest(partition))?);
         let manifest = manifest.map_err(|why| format!("T3: the manifest is {why:?}"))?;
+        Listing::of(partition, manifest, store, parsed)
+    }
+
+    pub(super) fn of(
+        partition: TopicPartition,
+        manifest: RemoteManifest,
+        store: &MemoryStore,
+        parsed: &mut Parsed,
+    ) -> Result<Listing, String> {
         let (mut used, mut batches) = (BTreeSet::from([keys::manifest(partition)]), Vec::new());
-        for object in objects((partition, &manifest.log), store, &mut used)? {
+        let all = objects((partition, &manifest.log), store, &mut used)?;
+        let bytes: u64 = all.iter().map(|one| u64::from(one.bytes)).sum();
+        if bytes != manifest.log.bytes {
+            return Err(format!("T3: {bytes} bytes are in {:?}", manifest.log));
+        }
+        for object in all {
             let key = keys::object(partition, object.name);
             if !parsed.contains_key(&key) {
                 let all = Batch::parse_all(&get(store, &key)?.slice(..object.bytes as usize));
@@ -89,14 +102,16 @@ impl Listing {
         listed.is_some_and(|it| it.is_copy_of(batch, false) || batch.is_copy_of(it, false))
     }
 
-    /// Whether an orphan is expired, or its writer may have had the record that is listed at its
-    /// base. For a page, that is the last record of the page that is listed there.
+    /// Whether an orphan is expired or of an earlier generation, or its writer may have had the
+    /// record that is listed at its base. For a page, that is the last record of the page there.
     pub(super) fn supersedes(&self, name: Name, is_page: bool) -> bool {
         let log = &self.manifest.log;
         let page = log.pages.iter().find(|page| page.end > name.base);
         let offset = if is_page { page.map(|page| page.end.plus(-1)) } else { Some(name.base) };
         let epoch = offset.and_then(|offset| log.epoch_at(offset));
-        name.base < log.start || epoch.is_some_and(|epoch| epoch <= name.epoch)
+        name.base < log.start
+            || name.epoch < self.manifest.history.generation.epoch
+            || epoch.is_some_and(|epoch| epoch <= name.epoch)
     }
 
     /// The first offset of the manifest's range that no batch has.

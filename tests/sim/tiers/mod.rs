@@ -2,10 +2,12 @@
 //!
 //! - `plan`: the choices of a seed; `store`: the store's faults
 //! - `audit`: the checks, on each partition's `history` and on the `listing` of its manifest
+//! - `past`: the checks on its earlier states
 
 mod audit;
 mod history;
 mod listing;
+mod past;
 pub(crate) mod plan;
 mod store;
 #[cfg(test)]
@@ -29,6 +31,7 @@ use corelog_core::shard::registration::Standing;
 
 use self::audit::Audit;
 pub use self::audit::TierPath;
+use self::past::Promise;
 pub use self::store::Fate;
 use self::store::{LATEST_US, StoreFaults};
 use crate::sim::rng::Rng;
@@ -124,7 +127,16 @@ impl Tiering {
     /// A broker starts. Returns the limits of its shards.
     pub(crate) fn start(&mut self, broker: BrokerId) -> RemoteLimits {
         let limits = plan::draw_limits(self.pace_ms, self.has_backups, &mut self.rng);
-        let limits = RemoteLimits { backup_keep_ms: self.keep_ms, ..limits };
+        // Each start may have another keep time, which must not shorten an earlier one.
+        let keep_ms = self.keep_ms + self.keep_ms * u64::from(limits.incarnation[0] % 3) / 2;
+        let limits = RemoteLimits { backup_keep_ms: keep_ms, ..limits };
+        if let Some(interval_ms) = limits.backup_interval_ms.filter(|_| keep_ms > 0) {
+            let [keep_ms, least_ms, spacing_ms] =
+                [keep_ms, self.keep_ms, interval_ms / 2].map(u64::cast_signed);
+            self.audit
+                .promises
+                .insert(limits.incarnation, Promise { keep_ms, least_ms, spacing_ms });
+        }
         let mut settings = Settings::new(broker, "simulated".to_owned());
         settings.keep_ms = self.keep_ms;
         settings.backup_interval_ms = limits.backup_interval_ms;
@@ -294,14 +306,16 @@ impl Tiering {
 
     /// T6: why tiering is not at rest on these nodes, if it is not.
     pub(crate) fn unrest<'a>(&self, mut nodes: impl Iterator<Item = &'a Node>) -> Option<String> {
+        let keeps_topics = self.has_backups && self.keep_ms >= self.pace_ms * ENDLESS_KEEP;
         let why = nodes.find_map(|node| {
             let problems = self.hosts.get(&node.id)?.catalog.problems();
             match problems.first() {
                 Some(problem) => Some(format!("{:?} reports: {problem}", node.id)),
-                None => self.audit.lag(node, self.has_backups),
+                None => self.audit.lag(node, self.has_backups).or_else(|| {
+                    (!keeps_topics).then(|| self.audit.unexpired(node, &self.store))?
+                }),
             }
         });
-        let keeps_topics = self.has_backups && self.keep_ms >= self.pace_ms * ENDLESS_KEEP;
         why.or_else(|| self.audit.leftover(&self.store, keeps_topics))
             .map(|why| format!("T6: {why}"))
     }

@@ -29,6 +29,8 @@ fn a_few_seeds_reach_the_rare_paths() {
         TierPath::LeaderRestart,
         TierPath::Fenced,
         TierPath::Orphan,
+        TierPath::HistoryExpired,
+        TierPath::Recalled,
     ];
     // These seeds aim at stale leaders.
     for seed in (25..500).step_by(5) {

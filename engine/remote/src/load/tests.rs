@@ -80,7 +80,7 @@ fn source(chance: &mut Chance) -> Source {
     let settings = object::Settings {
         interval_bytes: 100,
         max_producers: 10,
-        producer_expiration_ms: i64::MAX,
+        producer_expiration_ms: 1_000_000,
         recent: Offset::ZERO,
     };
     for some in batches.chunks(1 + chance.below(6)) {

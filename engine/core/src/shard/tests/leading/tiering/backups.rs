@@ -3,7 +3,7 @@
 use super::*;
 use crate::metadata::name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
 
-const COMPACT: [(&str, &str); 2] =
+pub(super) const COMPACT: [(&str, &str); 2] =
     [("min.cleanable.dirty.ratio", "0"), ("cleanup.policy", "compact")];
 
 #[test]
@@ -267,7 +267,7 @@ fn a_copy_without_its_last_object_is_replaced() {
 }
 
 /// Writes a record for each key.
-fn write_keys(node: &mut Node, keys: impl IntoIterator<Item = u8>) {
+pub(super) fn write_keys(node: &mut Node, keys: impl IntoIterator<Item = u8>) {
     for key in keys {
         node.next_key = key;
         node.write(1);

@@ -2,6 +2,7 @@
 
 mod backups;
 mod claims;
+mod history;
 mod holds;
 mod losses;
 mod retention;
@@ -276,8 +277,12 @@ impl Node {
 
     /// The offsets of the records in the listed objects, which must be sound.
     fn uploaded(&self) -> Vec<i64> {
-        let (remote, mut offsets) = (self.manifest().log, Vec::new());
-        for one in self.objects(&remote) {
+        self.offsets_in(&self.manifest().log)
+    }
+
+    fn offsets_in(&self, remote: &RemoteLog) -> Vec<i64> {
+        let mut offsets = Vec::new();
+        for one in self.objects(remote) {
             let bytes = &self.store.objects[&keys::object(own(), one.name)];
             object::verify(&one, bytes).expect("a sound object");
             let batches = bytes.slice(..one.bytes as usize);
