@@ -8,8 +8,9 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from tests.clients.services.console_support import Console
 from tests.clients.services.test_connect import changes, worker
-from tests.clients.services.test_queues import fill
+from tests.clients.services.test_queues import ask, fill
 from tests.clients.services.test_redrive import new_queue, reject
+from tests.clients.services.test_restore import settings
 from tests.clients.suite.report import eventually, expect
 
 ALLOWLIST = pathlib.Path(__file__).parents[3] / "server/cli/src/embedded/allowed.rs"
@@ -43,6 +44,8 @@ MIRROR_CASES = (
     "mirror promote m --topics=promoted",
     "mirror failover m",
 )
+# These need a backup, and are judged by the topics and groups that exist.
+RESTORE_CASES = ("topic restore t --as=again", "group restore readers")
 CONNECTOR = json.dumps({"connector.class": "Sink", "table": "other"})
 ACCEPTING = {"POST /connectors": (201, {}), "PATCH /connectors/c/config": (200, {})}
 # Such a cluster writes nothing by itself.
@@ -66,7 +69,7 @@ def test_each_dry_run_of_the_allowlist_has_a_case(site):
         args = [*command.split(), "--dry-run", "--unknown"]
         return "'--dry-run'" not in Console.of(site.plain).post(*args).error(400)
 
-    tested = {" ".join(line.split()[:2]) for line in CASES + MIRROR_CASES}
+    tested = {" ".join(line.split()[:2]) for line in CASES + MIRROR_CASES + RESTORE_CASES}
     expect(set(filter(has_flag, rows)) ^ tested, set(), "the commands without a case, or a flag")
 
 
@@ -124,3 +127,19 @@ def test_only_the_command_without_the_flag_changes_something(site):
             source.cli("topic", "create", topic)
         nodes[0].cli("mirror", "create", "m", f"--from={source.bootstrap}")
         compare(console, MIRROR_CASES, lambda: settled(console, connect)["metadata"])
+
+
+def test_only_a_restore_without_the_flag_brings_something_back(site):
+    node = site.node("dry-restores", settings(site, "store"))
+    node.cli("topic", "create", "t")
+    fill(node, "t", ["a", "b"])
+    node.cli("group", "reset", "readers", "--topic=t", "--to=latest")
+    node.cli("group", "delete", "readers")
+    for line in RESTORE_CASES:
+        eventually(lambda line=line: node.attempt(*line.split(), "--dry-run").returncode, 0, line)
+
+    def names():
+        return [[row["name"] for row in ask(node, kind, "list")[f"{kind}s"]]
+                for kind in ("topic", "group")]
+
+    compare(Console.of(node), RESTORE_CASES, names)

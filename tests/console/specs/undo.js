@@ -62,7 +62,8 @@ test("a retention needs its unit, and a shorter one says what goes", async () =>
   await see(edit, "Add a unit");
   assert.ok(await isBlocked(edit));
   await fill(edit, { Value: "1h" });
-  await see(edit, "older than 1 h: at present about 3 records", "No backup has them");
+  const pinned = edit.getByRole("group", { name: "Problems" });
+  await see(pinned, "older than 1 h: at present about 3 records", "No backup has them");
   await screenshot(page, "undo-retention");
   assert.deepEqual(await ownConfigs(on, "t"), created);
 });

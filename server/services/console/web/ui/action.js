@@ -38,6 +38,7 @@ import { toast } from "./toast.js";
  * @property {string[] | null} [preview] A command that reads, run before the change.
  * @property {boolean} [isPreviewCostly] The preview runs only when the form changes.
  * @property {(value: any) => View} [renderPreview]
+ * @property {(value: any) => View} [renderWarning] The part of the preview that stays in sight.
  * @property {(value: any, outcome: Outcome) => View} [renderResult] Keeps the dialog open.
  * @property {string | ((outcome: Outcome) => string)} [done] The message after a success.
  * @property {() => void} [onOpen]
@@ -135,7 +136,8 @@ function ActionDialog(props) {
   const isObjection = Boolean(previewed.error || previewed.exit);
   // A refusal is about the command as it was submitted, and not about its correction.
   const isCorrected = problem?.tone === "bad" && !isSameCommand(started, props);
-  const notices = { preview: isObjection && shown, problem: !isCorrected && problem, obstacle };
+  const inSight = isObjection ? shown : previewed.data && props.renderWarning?.(previewed.data);
+  const notices = { preview: inSight, problem: !isCorrected && problem, obstacle };
   const confirmation = { name: confirm, value: typed, onChange: setTyped, disabled: !isIdle };
   const pinned = html`
     <${Notices} ...${notices} />

@@ -13,7 +13,7 @@ import {
   TextField,
   useForm,
 } from "../../ui/index.js";
-import { renderLoss } from "./loss.js";
+import { renderLoss, renderUndo } from "./loss.js";
 import { extent } from "./tiers.js";
 
 /** @typedef {import("./types.js").Topic} Topic */
@@ -150,7 +150,8 @@ export function DeleteTopic({ name, topic, mirror }) {
     kind="danger"
     args=${["topic", "delete", ...flag("yes", name === SCHEMAS), "--", name]}
     preview=${["topic", "delete", "--dry-run", "--", name]}
-    renderPreview=${renderLoss}
+    renderPreview=${renderUndo}
+    renderWarning=${renderLoss}
     confirm=${name}
     done="Deleted topic ${name}"
     onDone=${() => navigate(paths.topics())}

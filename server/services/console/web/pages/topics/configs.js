@@ -12,7 +12,7 @@ import {
   Notice,
   useForm,
 } from "../../ui/index.js";
-import { renderLoss } from "./loss.js";
+import { renderLoss, renderUndo } from "./loss.js";
 
 /** @typedef {import("./types.js").Config} Config */
 
@@ -76,8 +76,9 @@ function warningOf({ name, value }, size) {
 function altering(topic, change, warning) {
   /** @param {string[]} more */
   const command = (...more) => (change ? ["topic", "alter", change, ...more, "--", topic] : null);
-  const asking = { preview: command("--dry-run"), renderPreview: renderLoss, confirm: topic };
-  return { args: command(), ...(warning && asking) };
+  if (!warning) return { args: command() };
+  const views = { renderPreview: renderUndo, renderWarning: renderLoss };
+  return { args: command(), preview: command("--dry-run"), confirm: topic, ...views };
 }
 
 /** @param {{topic: string, config: Config, warning: string | false}} props */

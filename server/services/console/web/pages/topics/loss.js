@@ -3,17 +3,19 @@
 import { html } from "../../lib/html.js";
 import { Code, Message, Notice } from "../../ui/index.js";
 
-/** @typedef {{records: import("./types.js").Int, summary: string[], undo: string | null}} Loss */
+/** @typedef {{summary: string[], undo: string | null}} Loss */
 
 /** @param {{loss: Loss | null}} preview */
 export function renderLoss({ loss }) {
+  return loss && html`<${Notice} tone="warn"><${Message} text=${loss.summary.join("\n")} /><//>`;
+}
+
+/** @param {{loss: Loss | null}} preview */
+export function renderUndo({ loss }) {
   if (!loss) return html`<p>This change deletes no record.</p>`;
+  if (!loss.undo) return html`<p>No command is known to undo this change.</p>`;
   return html`
-    <${Notice} tone="warn"><${Message} text=${loss.summary.join("\n")} /><//>
-    ${loss.undo &&
-    html`
-      <p>To get them back, open History, or run:</p>
-      <${Code} text=${loss.undo} language="shell" label="Undo command" />
-    `}
+    <p>To get the saved records back, open History, or run:</p>
+    <${Code} text=${loss.undo} language="shell" label="Undo command" />
   `;
 }

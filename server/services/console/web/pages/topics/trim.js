@@ -5,10 +5,11 @@ import { html } from "../../lib/html.js";
 import { Action, Table, useForm } from "../../ui/index.js";
 import { NO_POSITION, PositionFields, positionWord } from "../../ui/position.js";
 import { valueOf } from "./configs.js";
-import { renderLoss } from "./loss.js";
+import { renderLoss, renderUndo } from "./loss.js";
 
 /** @typedef {import("./types.js").Int} Int */
 /** @typedef {{partition: number, earliest: Int, deleted: Int, kept: Int}} Deletion */
+/** @typedef {{partitions: Deletion[], loss: import("./loss.js").Loss}} Preview */
 
 const POSITIONS = [
   { value: "time", label: "Records before a time" },
@@ -23,15 +24,20 @@ const COLUMNS = [
   { key: "earliest", label: "New earliest offset", numeric: true },
 ];
 
-/** @param {{partitions: Deletion[], loss: import("./loss.js").Loss}} preview */
+/** @param {Preview} preview */
 function renderPreview({ partitions, loss }) {
   const deleted = plural(sum(partitions.map((row) => row.deleted)), "offset");
   return html`
     <p>Deletes ${deleted} and keeps ${integer(sum(partitions.map((row) => row.kept)))}.</p>
     <p class="hint">Transaction markers and compaction leave fewer records than offsets.</p>
-    ${Number(loss.records) > 0 && renderLoss({ loss })}
     <${Table} label="Preview" rows=${partitions} columns=${COLUMNS} pageSize=${6} />
+    ${loss.undo && renderUndo({ loss })}
   `;
+}
+
+/** @param {Preview} preview */
+function renderWarning(preview) {
+  return preview.partitions.some((row) => row.deleted > 0) && renderLoss(preview);
 }
 
 /**
@@ -63,6 +69,7 @@ export function Trim({ name, isTiered, configs }) {
     args=${command()}
     preview=${refusal(configs) ? null : command("--dry-run")}
     renderPreview=${renderPreview}
+    renderWarning=${renderWarning}
     confirm=${name}
     done="Trimmed ${name}"
     onOpen=${form.reset}
