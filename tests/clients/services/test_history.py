@@ -69,7 +69,7 @@ def test_deleted_topics_stay_and_are_listed_until_they_are_purged(site):
     restart(node, {KEEP: 0})
     listed = rows(node, "orders")
     expect([row["id"] for row in listed], [first.name, second.name, live.name], "the ids")
-    for row, path in zip(listed, (first, second)):
+    for row, path in zip(listed[:2], (first, second), strict=True):
         assert row["created_ms"] <= row["from_ms"] <= row["deleted_ms"], row
         expect(row["expires_ms"] - row["deleted_ms"], THREE_DAYS_MS, "the keep time")
         expect(row["history_bytes"], sum(map(len, contents(path))), "the bytes")
@@ -80,9 +80,14 @@ def test_deleted_topics_stay_and_are_listed_until_they_are_purged(site):
     eventually(lambda: ask(node, "cluster", "status")["remote"].get("deleted"), deleted, "status")
     has(node.cli("cluster", "status"), "is history", "in 2 deleted topics")
     expect(node.metric("corelog_history_deleted_bytes"), deleted["bytes"], "the metric")
-    # The rest are the manifests, the flags and the like.
-    eventually(lambda: 0 <= sum(map(len, contents(store))) - node.metric("corelog_remote_size_bytes")
-               < 3000, True, "the size of the store")
+
+    def is_size_whole():
+        records = sum(path.stat().st_size for path in store.glob("*/0/*.log"))
+        snapshot = max(map(len, contents(store / "metadata")))
+        size = node.metric("corelog_remote_size_bytes")
+        return records + snapshot <= size <= sum(map(len, contents(store)))
+
+    eventually(is_size_whole, True, "the size of the store")
 
     for command in (("history",), ("purge", "orders", "--yes")):
         has(refused(node, "topic", *command, user="alice"), "CLUSTER_AUTHORIZATION_FAILED")
