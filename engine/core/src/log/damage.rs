@@ -146,7 +146,7 @@ mod tests {
     }
 
     fn ranges(all: &[(u64, u64)]) -> DamagedRanges {
-        DamagedRanges { ranges: all.iter().copied().map(damage).collect() }
+        DamagedRanges { ranges: all.iter().copied().map(damage).collect(), ..Default::default() }
     }
 
     #[test]
