@@ -1,4 +1,4 @@
-//! What `cluster` says about the backups: how long they keep a history, and whether they have ended.
+//! What `cluster` says about the backups: their keep time, and whether they have ended.
 //!
 //! A keeper without backups goes by the keep time of the last keeper that had them. So one node
 //! with a wrong configuration deletes nothing early.

@@ -1,8 +1,8 @@
 //! Flags deleted topics, removes their prefixes in time, and reports prefixes that have no topic.
 //!
 //! A prefix is removed only if `cluster` has named this owner after the flag existed, and no record
-//! kept the prefix. A restore takes `cluster` before it lists the flags and the records, so it never
-//! restores a prefix that is being removed.
+//! kept the prefix. A restore takes `cluster` before it lists the flags and the records, so it
+//! never restores a prefix that is being removed.
 //!
 //! All requests form one sequence, so nothing changes the sets below while one is in flight.
 

@@ -46,6 +46,7 @@ const OF_LOG_DIRS: &[Right] = &[
     (Describe, Topic),
     (Describe, Group),
     (Alter, Cluster),
+    (DescribeConfigs, Cluster),
     (AlterConfigs, Cluster),
     (ClusterAction, Cluster),
 ];

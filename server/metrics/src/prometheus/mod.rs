@@ -1,4 +1,4 @@
-//! A scrape in Prometheus's text format. Four tables have the metrics, and
+//! A scrape in Prometheus's text format. Five tables have the metrics, and
 //! `docs/reference/metrics.md` lists what they have.
 
 mod clients;
@@ -9,6 +9,7 @@ mod crossings;
 mod family;
 mod kafka;
 mod own;
+mod remote;
 mod series;
 #[cfg(test)]
 mod tests;
@@ -22,7 +23,13 @@ pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 /// The body of `/metrics`.
 pub fn text(node: &NodeScrape, names: Names) -> String {
     let mut text = String::new();
-    let tables = [own::FAMILIES, crossings::FAMILIES, kafka::FAMILIES, controller::FAMILIES];
+    let tables = [
+        own::FAMILIES,
+        remote::FAMILIES,
+        crossings::FAMILIES,
+        kafka::FAMILIES,
+        controller::FAMILIES,
+    ];
     for family in tables.into_iter().flatten() {
         family.write(node, names, &mut text);
     }

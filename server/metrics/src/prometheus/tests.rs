@@ -23,8 +23,9 @@ fn the_documentation_lists_every_metric() {
     let committed = fs::read_to_string(path).expect("the page");
     let (prose, _) = committed.split_once(FIRST_TITLE).expect("the title");
     let (own, kafka) = (table(own::FAMILIES), table(kafka::FAMILIES));
-    let crossings = table(crossings::FAMILIES);
-    let page = format!("{prose}{FIRST_TITLE}{own}\n## Between shards\n{crossings}");
+    let (remote, crossings) = (table(remote::FAMILIES), table(crossings::FAMILIES));
+    let page = format!("{prose}{FIRST_TITLE}{own}\n## The object store\n{remote}");
+    let page = format!("{page}\n## Between shards\n{crossings}");
     let page = format!("{page}\n## Kafka's names\n{kafka}");
     let page = format!("{page}\n## Only on controllers\n{}", table(controller::FAMILIES));
     if env::var_os("UPDATE").is_some() {

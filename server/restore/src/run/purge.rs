@@ -1,5 +1,5 @@
-//! `corelog topic purge`: writes the order into the metadata, and waits until the keeper has removed
-//! it. The leaders and the keeper delete the objects, also if this job ends.
+//! `corelog topic purge`: writes the order into the metadata, and waits until the keeper has
+//! removed it. The leaders and the keeper delete the objects, also if this job ends.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use corelog_metadata::tiered::{self, purge};
 use corelog_remote::keys;
 use corelog_remote::manifest::RemoteManifest;
 use corelog_remote::past::DeletedTopic;
-use tokio::time::{Instant, sleep};
+use tokio::time::{sleep, timeout};
 
 use super::bucket::Bucket;
 use super::catalog::{self, Known};
@@ -23,13 +23,12 @@ use crate::error::{Error, Result};
 use crate::listing::{PurgeOrder, Purged};
 use crate::plan::some;
 
-const POLL: Duration = Duration::from_millis(50);
+const POLL: Duration = Duration::from_millis(20);
 
 /// The purges that one command to the controller orders.
 const AT_ONCE: usize = 500;
 
 pub(super) async fn run(cx: &Context, order: &PurgeOrder) -> Result<Purged> {
-    let began = Instant::now();
     let owner = listing::read_cluster(cx).await?.map(|cluster| cluster.owner);
     if owner.is_none() || tiered::owner(&*cx.image().await?) != owner.as_deref() {
         let why = "the store is not known to be this cluster's; see `corelog cluster status`";
@@ -52,11 +51,7 @@ pub(super) async fn run(cx: &Context, order: &PurgeOrder) -> Result<Purged> {
         numbers.extend(give_order(cx, &image, some).await?);
     }
     let is_pending = |image: &Image| topics.iter().any(|it| purge::pending(image, it.id).is_some());
-    while is_pending(&*cx.image().await?)
-        && began.elapsed().as_millis() < u128::from(order.timeout_ms)
-    {
-        sleep(POLL).await;
-    }
+    wait(cx, Duration::from_millis(order.timeout_ms), |image| !is_pending(image)).await?;
     let image = cx.image().await?;
     let pending =
         all(topics.iter().zip(numbers).map(|(it, number)| pending(cx, &image, it, number))).await?;
@@ -105,11 +100,19 @@ async fn give_order(cx: &Context, image: &Image, topics: &[Known]) -> Result<Vec
     command(cx, TieringCommand::SetConfigs(configs)).await?;
     // The keeper is this broker, and takes a purge up only at its next tick. Should this job miss
     // the whole purge, then a missing config means that it is over.
-    let deadline = Instant::now() + Duration::from_secs(10);
-    while !cx.image().await?.tiering_configs().contains_key(&first) && Instant::now() < deadline {
-        sleep(POLL / 10).await;
-    }
+    wait(cx, Duration::from_secs(10), |image| image.tiering_configs().contains_key(&first)).await?;
     Ok(numbers)
+}
+
+/// Waits until the metadata have a change, or the time is over.
+async fn wait(cx: &Context, longest: Duration, has: impl Fn(&Image) -> bool) -> Result<()> {
+    let changed = async {
+        while !has(&*cx.image().await?) {
+            sleep(POLL).await;
+        }
+        Ok(())
+    };
+    timeout(longest, changed).await.unwrap_or(Ok(()))
 }
 
 /// What is left to do for a topic. The store is asked, since a deletion may fail to delete.

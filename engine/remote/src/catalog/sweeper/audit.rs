@@ -107,7 +107,7 @@ impl Sweeper {
         let has_folder = audit.findings.unknown.remove(&id);
         match cx.image.topic_by_id(id) {
             None => audit.flagged.extend((has_folder && self.is_gone(id, cx)).then_some(id)),
-            // A previous owner has deleted its topic after the restore, or after the restore's time.
+            // A previous owner has deleted its topic after the time that was restored.
             Some(_) if owner != cx.owner() => self.discard(key.to_owned()),
             Some(topic) => _ = audit.findings.revived.insert(id, topic.name.to_string()),
         }
