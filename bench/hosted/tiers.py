@@ -1,4 +1,4 @@
-"""The servers and loads of bench/tiering."""
+"""The servers and loads of bench/tiering and bench/restore."""
 
 import json
 import os
@@ -151,9 +151,10 @@ def read(node: Node, first: int) -> int:
     return until(attempt, pause_s=0.002)
 
 
-def download(proxy: Proxy) -> float:
-    """The MB/s of all objects of batches."""
-    urls = "".join(f"url={proxy.url}/{one}\noutput=/dev/null\n" for one in proxy.store.objects("*"))
+def download(proxy: Proxy, topic_id: str = "*") -> float:
+    """The MB/s of all objects of batches, or of one topic's."""
+    objects = proxy.store.objects(topic_id)
+    urls = "".join(f"url={proxy.url}/{one}\noutput=/dev/null\n" for one in objects)
     began = time.monotonic()
     sizes = subprocess.check_output(
         [*CURL, "--parallel", "--parallel-immediate", "--parallel-max", str(DOWNLOADS),

@@ -128,7 +128,8 @@ def test_a_deleted_topic(site):
     has(refused(node, *RESTORE, "orders"), "an earlier command has restored")
     # The id of this producer is in the restored batches too.
     transact(producer, "commit", "later")
-    eventually(lambda: values(node, "orders"), ["b", "c", "commit", "commit", "later", "old"], "all")
+    eventually(lambda: values(node, "orders"), ["b", "c", "commit", "commit", "later", "old"],
+               "the records with a new one")
 
 
 def test_a_time_before_a_mistake(site):
