@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::metadata::command::{DeleteResult, TopicRef};
+use crate::metadata::image::tiered::restores::is_unfinished;
 use crate::metadata::image::{Image, Topic, tiered};
 use crate::metadata::protection::is_protected;
 use crate::metadata::record::Record;
@@ -26,7 +27,11 @@ pub fn decide(image: &Image, topics: &[TopicRef]) -> (Vec<Record>, Vec<DeleteRes
     for (id, name) in deleted.filter_map(|deletion| deletion.id.zip(deletion.name.as_deref())) {
         records.push(Record::RemoveTopic(id));
         if tiered::owner(image).is_some() {
-            records.push(tiered::config_record(&tiered::deleted_key(id), Some(name)));
+            // A restore that is given up has only copied what the store has, so nothing is kept.
+            let is_copy = !tiered::is_restoring(image)
+                && image.topic_by_id(id).is_some_and(|topic| is_unfinished(&topic.configs));
+            let kept_as = if is_copy { "" } else { name };
+            records.push(tiered::config_record(&tiered::deleted_key(id), Some(kept_as)));
         }
     }
     (records, results)

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use corelog_base::id::{EffectId, TopicId};
 use corelog_metadata::metadata::Topic;
-use corelog_metadata::tiered::{self, restores};
+use corelog_metadata::tiered;
 
 use super::context::{Context, KEYS};
 use super::kept::Kept;
@@ -42,8 +42,7 @@ impl Deletion {
     /// `last` is the topic in the previous image.
     pub(super) fn new(topic: TopicId, last: Option<&Topic>, cx: &Context) -> Deletion {
         let name = cx.image.tiering_configs().get(&tiered::deleted_key(topic));
-        // A restore that was given up has only copied what the store has.
-        let is_copy = last.is_some_and(|last| restores::is_unfinished(&last.configs));
+        let is_copy = name.is_some_and(String::is_empty);
         let record = DeletedTopic {
             name: name.cloned().unwrap_or_default(),
             deleted: cx.now.wall,

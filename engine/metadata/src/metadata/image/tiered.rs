@@ -63,7 +63,8 @@ pub fn deleted(image: &Image) -> impl Iterator<Item = TopicId> {
     image.tiering.keys().filter_map(|name| TopicId::parse(name.strip_prefix(DELETED_PREFIX)?))
 }
 
-/// The cluster config that remembers the deletion of a topic. Its value is the topic's name.
+/// The cluster config that remembers the deletion of a topic. Its value is the topic's name, or
+/// empty for the topic of an unfinished restore, of which the store keeps nothing.
 #[must_use]
 pub fn deleted_key(topic: TopicId) -> String {
     format!("{DELETED_PREFIX}{topic}")
