@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::{Finding, controllers, disks};
+use super::absent::start_or_decommission;
+use super::{Finding, disks};
+use crate::cluster::ids;
 use crate::cluster::survey::{Broker, Survey};
-use crate::cluster::{ids, some_partitions};
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
     let mut findings: Vec<_> =
@@ -63,20 +64,4 @@ fn of_broker(survey: &Survey, (id, broker): (&i32, &Broker)) -> Option<Finding> 
         ),
     };
     Some(finding.about(*id))
-}
-
-/// The remedy for a broker that is down.
-pub(super) fn start_or_decommission(survey: &Survey, id: i32) -> String {
-    let sole = survey.partitions().filter(|(_, partition)| partition.replicas == [id]);
-    let sole = Vec::from_iter(sole.map(|(topic, one)| format!("{}-{}", topic.name, one.index)));
-    let first = controllers::replacement(survey, id);
-    let removal = format!("{first}run `corelog cluster decommission {id}`");
-    if sole.is_empty() {
-        return format!("start it, or an empty node with its id; to do without it, {removal}");
-    }
-    format!(
-        "start it with its data: it has the only replica of {}, whose records are lost without \
-         its disks; to do without it, delete those topics, and {removal}",
-        some_partitions(&sole)
-    )
 }

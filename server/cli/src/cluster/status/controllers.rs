@@ -2,17 +2,13 @@
 
 use corelog_client::shell;
 
-use super::{Finding, brokers, disks};
+use super::absent::{RISK, not_replaced, replacement, start_or_decommission};
+use super::{Finding, disks};
 use crate::cluster::quorum::{Quorum, Replica, State, majority};
 use crate::cluster::survey::Survey;
 use crate::cluster::voters::newcomer;
 use crate::output::{counted, duration};
 
-/// The active controller's own finding about a voter that stays absent. It becomes a part of
-/// `voter_silent`, so that one voter has one problem and one remedy.
-pub(super) const NOT_REPLACED: &str = "voter_not_replaced";
-
-const RISK: &str = "; no further voter may fail";
 const EFFECT: &str = "leaders keep serving, but no leader, ISR or topic can change";
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
@@ -190,7 +186,7 @@ fn of_voter(survey: &Survey, quorum: &Quorum, voter: &Replica) -> Option<Finding
             "voter_silent",
             not_replaced(survey, id).map_or(problem, str::to_owned),
             match survey.brokers.contains_key(&id) {
-                true => brokers::start_or_decommission(survey, id),
+                true => start_or_decommission(survey, id),
                 false => format!(
                     "start it; if it is gone for good, {}run `corelog cluster remove-voter {id}`",
                     replacement(survey, id)
@@ -198,25 +194,6 @@ fn of_voter(survey: &Survey, quorum: &Quorum, voter: &Replica) -> Option<Finding
             },
         ),
     })
-}
-
-/// For how long a voter has been absent, and why it is not replaced, once that is due.
-fn not_replaced(survey: &Survey, id: i32) -> Option<&str> {
-    let subject = format!("voter {id} ");
-    let mut all = survey.control.quorum.as_ref()?.findings.iter();
-    let found = all.find(|one| one.kind == NOT_REPLACED && one.problem.starts_with(&subject))?;
-    Some(found.problem.trim_end_matches(RISK))
-}
-
-/// The step before the removal of a node that is such a voter.
-pub(super) fn replacement(survey: &Survey, id: i32) -> &'static str {
-    match not_replaced(survey, id) {
-        Some(_) => {
-            "start another controller, which with autopilot=on becomes a voter in its place and \
-             otherwise needs `corelog cluster add-voter`; then "
-        }
-        None => "",
-    }
 }
 
 /// Running controllers whose id is no voter's.

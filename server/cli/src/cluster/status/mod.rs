@@ -1,5 +1,6 @@
 //! `corelog cluster status`
 
+mod absent;
 mod autopilot;
 mod brokers;
 mod controllers;

@@ -6,7 +6,7 @@ use corelog_core::finding::INTERNAL_TOPICS;
 use corelog_wire::messages::shared::NodeFinding;
 
 use super::Finding;
-use super::controllers::NOT_REPLACED;
+use super::absent::NOT_REPLACED;
 use crate::cluster::survey::Survey;
 
 pub(super) fn findings(survey: &Survey) -> Vec<Finding> {
