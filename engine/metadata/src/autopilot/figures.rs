@@ -194,6 +194,7 @@ pub(crate) fn estimate(
         let own = later.split_off(..partition.replicas.len()).expect("each replica has an entry");
         let holders = || own.iter().filter_map(|(account, _)| Some((*account)? as usize));
         let leader = own.first().and_then(|(account, _)| Some((*account)? as usize));
+        partition.is_guessed = !is_known || !is_lead_known;
         if !is_known {
             let all = || holders().map(|at| (accounts[at].unlisted, accounts[at].unknown));
             let bytes = median(&mut values, all().map(|(rest, count)| rest.bytes / count), 0);

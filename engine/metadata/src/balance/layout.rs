@@ -31,13 +31,14 @@ pub(super) struct Size {
     /// The load of a replica that leads as often as the others.
     pub(super) shared_load: u64,
     pub(super) leader_load: u64,
+    pub(super) is_guessed: bool,
 }
 
 impl Size {
     fn of(partition: &Partition) -> Size {
-        let Partition { bytes, load, leader_load, .. } = *partition;
+        let Partition { bytes, load, leader_load, is_guessed, .. } = *partition;
         let share = leader_load / partition.replicas.len().max(1) as u64;
-        Size { bytes, load, shared_load: load.saturating_add(share), leader_load }
+        Size { bytes, load, shared_load: load.saturating_add(share), leader_load, is_guessed }
     }
 }
 

@@ -69,6 +69,8 @@ pub struct Partition {
     pub load: u64,
     /// The further load of its leader.
     pub leader_load: u64,
+    /// Whether no report lists it, so that its figures are only the means of such partitions.
+    pub is_guessed: bool,
     /// Whether it cannot move, such as for lack of a leader. It still counts as load.
     pub is_pinned: bool,
 }

@@ -299,7 +299,9 @@ impl Spreader<'_, '_> {
     fn search(&self, partition: usize, from: usize, sweep: Sweep) -> Option<usize> {
         let (amounts, mut effort) =
             (self.loads.amounts(self.layout, partition), self.efforts[from].borrow_mut());
-        if !effort.admits(amounts[Measure::Load]) {
+        if (sweep.slack > 0 && !self.is_worth_gathering(partition, sweep.measure))
+            || !effort.admits(amounts[Measure::Load])
+        {
             return None;
         }
         let ceiling = self.ceiling(from, amounts, sweep).filter(|most| *most >= self.least)?;
@@ -311,6 +313,15 @@ impl Spreader<'_, '_> {
             effort.note(to.is_some());
         }
         to
+    }
+
+    /// Whether a partition is known to weigh enough. Where the load holds all large ones in place,
+    /// the small ones would otherwise all go to the emptiest broker, and change nothing.
+    fn is_worth_gathering(&self, partition: usize, measure: Measure) -> bool {
+        let size = self.layout.size(partition);
+        let replicas = self.loads.mean(Measure::Count).max(1);
+        let is_small = || i128::from(size.bytes) * 2 * replicas < self.loads.mean(Measure::Bytes);
+        !size.is_guessed && (measure == Measure::Load || !is_small())
     }
 
     /// The least loaded broker, up to a `ceiling`, that may take over from this one.

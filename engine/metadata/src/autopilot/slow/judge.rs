@@ -23,8 +23,8 @@ const MAX_DOUBLINGS: u32 = 6;
 /// A broker that is sidelined within so long of its return has relapsed.
 const RELAPSE: u64 = 720;
 
-/// After so many relays, the slowness comes with the load, and sidelining only passes it on. For the
-/// time of a relapse, a broker must then be so many times slower than in the last to be sidelined.
+/// After so many relays, the slowness comes with the load, and sidelining only passes it on. For
+/// the time of a relapse, only a broker that is so many times slower than then is sidelined.
 const MOST_RELAYS: u32 = 3;
 const WORSE: u32 = 3;
 
