@@ -256,7 +256,7 @@ def test_a_cluster_goes_back_and_forth(site):
     create(old, "later")
     new_id(old, "second")
     late, at_late = step(old, "b", 2)
-    old.cli("user", "delete", "revoked", "--yes")
+    old.cli("user", "remove", "revoked", "--yes")
     for topic in ("plain", "tiered"):
         old.cli("topic", "delete-records", topic, "--before", "2", "--yes")
     old.cli("config", "set", "topic", "plain", "retention.ms=1234567890")

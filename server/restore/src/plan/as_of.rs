@@ -12,9 +12,6 @@ use crate::report::Report;
 /// The folder of [`Rewind`].
 pub(crate) const REWINDS: &str = "rewinds";
 
-/// A keeper notes a topic's creation with a time that may be so much too early.
-const CREATION_MS: i64 = 5_000;
-
 /// Which state of the partitions comes back. The default is the one that their manifests list.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct When {
@@ -47,19 +44,6 @@ pub(crate) fn rewind(
     }
     // No replica of the new cluster has missed the end of a tier.
     manifest.log.dropped_until = manifest.log.dropped_until.min(manifest.log.start);
-}
-
-/// Whether a topic that a snapshot lacks was created between that snapshot and `as_of`. An older
-/// one was deleted, and a later restore has brought it back.
-pub(crate) fn is_new(
-    created: Option<Timestamp>,
-    (taken, as_of): (Timestamp, Timestamp),
-    rewinds: &[Rewind],
-) -> bool {
-    created.is_some_and(|created| {
-        created.0.saturating_add(CREATION_MS) >= taken.0
-            && !rewinds.iter().any(|one| (created..=as_of).contains(&one.began))
-    })
 }
 
 /// A restore to an earlier time. From its beginning to its cluster's first snapshot, the manifests
@@ -165,8 +149,8 @@ impl Fates {
         }
         if !self.live.is_empty() {
             report.changed.insert(format!(
-                "topics of a later time count as deleted, so `corelog topic restore` can bring them \
-                 back: {}",
+                "topics of a later time count as deleted, so `corelog topic restore` can bring \
+                 them back: {}",
                 some(&Vec::from_iter(self.live.values()))
             ));
         }
@@ -193,21 +177,6 @@ mod tests {
             let result = check_rewinds(&[rewind], as_of.map(Timestamp), snapshot, own);
             assert_eq!(result.is_err(), is_refused, "{as_of:?} {snapshot} {own}");
             assert!(result.err().is_none_or(|why| why.contains("@40") && why.contains("@99")));
-        }
-    }
-
-    #[test]
-    fn only_a_topic_from_after_the_snapshot_is_added_to_it() {
-        let rewind = Rewind { generation: 2, began: Timestamp(59_000), as_of: Timestamp(0) };
-        for (created, rewinds, expected) in [
-            (Some(65_000), &[rewind][..], true),
-            (Some(58_000), &[], true),
-            (Some(58_000), &[rewind], false),
-            (Some(1_000), &[], false),
-            (None, &[], false),
-        ] {
-            let times = (Timestamp(60_000), Timestamp(70_000));
-            assert_eq!(is_new(created.map(Timestamp), times, rewinds), expected, "{created:?}");
         }
     }
 

@@ -148,6 +148,7 @@ fn the_newest_description_of_a_name_wins_unless_its_owner_has_deleted_it() {
             revision: revision(10),
             objects: [(ID, object)].into(),
             flags: [(ID, flag.to_owned())].into(),
+            ..Saved::default()
         };
         let mut report = Report::default();
         let found = saved.topics("old", &Image::default(), &mut report);

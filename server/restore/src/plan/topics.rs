@@ -38,6 +38,8 @@ pub(crate) struct Saved {
     pub(crate) objects: BTreeMap<TopicId, TopicObject>,
     /// Deleted topics, each with the owner that has deleted it.
     pub(crate) flags: BTreeSet<(TopicId, String)>,
+    /// The deleted topics that the store keeps.
+    pub(crate) kept: BTreeSet<TopicId>,
 }
 
 /// A topic to restore.
@@ -98,9 +100,10 @@ impl Saved {
             self.snapshot.was_removed(id) || (is_flagged && own.topic_by_id(id).is_none())
         };
         for (&id, object) in &self.objects {
+            let is_known = all.contains_key(&id) || self.kept.contains(&id);
             if object.revision > self.revision {
                 all.insert(id, object.clone());
-            } else if !all.contains_key(&id) && !is_deleted(id, object) && !self.is_flagged(id) {
+            } else if !is_known && !is_deleted(id, object) {
                 let name = &object.name;
                 report.lost.insert(format!(
                     "topic {name}, which the metadata no longer had; its objects stay in {id}/"

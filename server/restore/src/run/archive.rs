@@ -74,7 +74,11 @@ impl<'a> Archive<'a> {
         self.try_copy(at).await?.or_else(|why| self.accept(why).map(|()| RemoteLog::default()))
     }
 
-    async fn try_copy(&mut self, at: Timestamp) -> Result<Result<RemoteLog, Unresolved>> {
+    /// The same, but leaves a fault to the caller.
+    pub(super) async fn try_copy(
+        &mut self,
+        at: Timestamp,
+    ) -> Result<Result<RemoteLog, Unresolved>> {
         let partition = self.partition;
         let found = self.ask(|manifest, pages| history::resolve(partition, manifest, at, pages));
         Ok(match found.await? {

@@ -3,16 +3,18 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use corelog_base::id::{Timestamp, TopicId};
-use corelog_remote::cluster::{ClusterObject, Revision, TopicObject};
+use corelog_base::id::{PartitionIndex, Timestamp, TopicId, TopicPartition};
+use corelog_metadata::metadata::Image;
+use corelog_remote::cluster::{ClusterObject, SnapshotRef, TopicObject};
 use corelog_remote::keys;
 use corelog_remote::past::TopicPast;
 
+use super::archive::Archive;
 use super::bucket::Bucket;
 use super::catalog;
 use super::context::{Context, all};
 use crate::error::{Error, Result};
-use crate::plan::as_of::{Fates, REWINDS, Rewind, check_rewinds, is_new};
+use crate::plan::as_of::{Fates, REWINDS, Rewind, check_rewinds};
 use crate::plan::time;
 use crate::plan::topics::Saved;
 use crate::report::Report;
@@ -40,18 +42,8 @@ pub(super) async fn metadata(
     let (snapshot, at) = catalog::snapshot_at(cx, cluster, as_of).await?;
     let (revision, taken) = (at.snapshot.revision, at.snapshot.taken);
     let changed = newest.objects.iter().filter(|(_, object)| object.revision > revision);
-    let (pasts, rewinds) = (all(changed.map(|(id, _)| past(cx, *id))).await?, rewinds(cx).await?);
-    let objects = pasts.into_iter().flatten().filter_map(|(id, past)| {
-        let object = match snapshot.topic_by_id(id) {
-            Some(_) => past.at(as_of),
-            None => past.at(as_of).filter(|_| is_new(past.created, (taken, as_of), &rewinds)),
-        };
-        // Ids and epochs leap once for each generation since that time.
-        let revision = Revision { offset: revision.offset.saturating_add(1), ..revision };
-        let is_earlier = past.current.revision.generation > revision.generation;
-        Some((id, if is_earlier { TopicObject { revision, ..object? } } else { object? }))
-    });
-    let objects = objects.collect();
+    let objects = changed.map(|(id, _)| topic_at(cx, *id, (&snapshot, at.snapshot), as_of));
+    let objects = all(objects).await?.into_iter().flatten().collect();
     let saved = Saved { snapshot, revision, objects, ..Saved::default() };
     let (image, deleted) = (cx.image().await?, catalog::deleted(cx).await?);
     let live = newest.topics(former, &image, &mut Report::default());
@@ -66,19 +58,42 @@ pub(super) async fn metadata(
     let later = fates.choose(&mut topics, (taken, as_of), report);
     if !at.is_exact {
         report.lost.insert(format!(
-            "changes of quotas, and of the cluster's and the groups' configs, after {}: the store \
-             keeps no snapshot closer to that time",
+            "new empty topics, quotas, and the configs of the cluster and of groups, after {}: the \
+             store keeps no snapshot closer to that time",
             time(taken)
         ));
     }
     Ok(Earlier { saved, topics, later })
 }
 
-/// The reading of the newest metadata has dealt with damage.
-async fn past(cx: &Context, id: TopicId) -> Result<Option<(TopicId, TopicPast)>> {
+/// A topic that has changed since a snapshot. The reading of the newest metadata has dealt with
+/// damage.
+async fn topic_at(
+    cx: &Context,
+    id: TopicId,
+    (image, snapshot): (&Image, SnapshotRef),
+    as_of: Timestamp,
+) -> Result<Option<(TopicId, TopicObject)>> {
     let found = Bucket(cx).get(&keys::topic(id)).await?;
     let past = found.and_then(|bytes| TopicPast::decode(id, &bytes.ok()?).ok());
-    Ok(past.map(|past| (id, past)))
+    let Some(mut object) = past.and_then(|past| past.at(as_of)) else { return Ok(None) };
+    // Ids and epochs leap once for each generation since that time.
+    if object.revision.generation > snapshot.revision.generation {
+        object.revision = snapshot.revision;
+        object.revision.offset = snapshot.revision.offset.saturating_add(1);
+    }
+    // The time of a creation is only a lower bound, and a restore may have revived a topic. So one
+    // that the snapshot lacks counts if it was saved after that snapshot.
+    let mut exists = image.topic_by_id(id).is_some();
+    for index in (0..object.partitions).map(PartitionIndex) {
+        if exists {
+            break;
+        }
+        let partition = TopicPartition { topic: id, index };
+        let log = Archive::open(cx, &object.name, partition).await?.try_copy(as_of).await?;
+        exists = log.is_ok_and(|log| log.saved >= snapshot.taken);
+    }
+    Ok(exists.then_some((id, object)))
 }
 
 /// Reports that the store has no changes after the end of its backups.

@@ -145,8 +145,7 @@ pub(super) async fn give(
         }
         Ok(result.ok().map(|()| (group.to_string(), is_moved)))
     };
-    let done =
-        Vec::from_iter(all(groups.into_iter().map(|it| one(it))).await?.into_iter().flatten());
+    let done = Vec::from_iter(all(groups.into_iter().map(&one)).await?.into_iter().flatten());
     let moved = Vec::from_iter(done.iter().filter(|it| it.1).map(|it| &it.0));
     if !moved.is_empty() {
         let note = format!("positions are moved into the restored range: {}", some(&moved));

@@ -96,6 +96,11 @@ pub(super) async fn metadata(cx: &Context, cluster: &ClusterObject) -> Result<Sa
             saved.flags.insert((id, owner.to_owned()));
         }
     }
+    for key in bucket.list(keys::KEPT).await?.keys() {
+        if let Some(Key::Kept(id, _)) = keys::parse(key) {
+            saved.kept.insert(id);
+        }
+    }
     let folders = bucket.folders("").await?;
     let ids = folders.iter().filter_map(|name| TopicId::parse(name));
     let objects = all(ids.map(|id| topic_object(cx, &saved, id))).await?;

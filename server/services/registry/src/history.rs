@@ -178,7 +178,8 @@ mod tests {
                         |(_, subject)| json!([{"name": "r", "subject": subject, "version": 1}]),
                     );
                     let (id, deleted) = (word[3..4].parse::<i32>().ok(), word.ends_with('!'));
-                    let value = json!({"id": id, "schema": "x", "references": references, "deleted": deleted});
+                    let mut value = json!({"id": id, "schema": "x", "deleted": deleted});
+                    value["references"] = json!(references);
                     (Key::Schema(name, number), Some(value))
                 }
                 "-" => (Key::Schema(name, number), None),

@@ -35,7 +35,7 @@ pub(super) fn problem(
         _ if topic == TRANSACTION_STATE => None,
         ..0 => Some((
             "its leader makes no backup of it".to_owned(),
-            "set remote.log.backup.interval.ms on every broker, and finish any restore of the topic",
+            "set remote.log.backup.interval.ms on all brokers, and finish the topic's restore",
         )),
         ms if ms > most_ms => Some((
             format!("its backup lacks the records of the last {}", duration(ms)),
