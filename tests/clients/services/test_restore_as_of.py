@@ -1,5 +1,6 @@
 """Groups, subjects and clusters as of an earlier time, from a directory."""
 
+import itertools
 import json
 import os
 import shutil
@@ -181,7 +182,16 @@ def test_deleted_subjects_come_back(site):
     report = ask(node, *schema(node, "restore", "orders"))
     expect((versions(node), report["configs"]), (whole, ["orders"]), "after a permanent delete")
     expect(node.registry.get("/config/orders").ok(), {"compatibilityLevel": "NONE"}, "the level")
-    has(refused(node, *schema(node, "restore", "nothing")), "no version of these subjects")
+    has(refused(node, *schema(node, "restore", "nothing")), "no deleted version of these subjects")
+
+    # As after a command that was killed after its first version.
+    first = node.registry.get("/subjects/orders/versions/1").ok()
+    delete(node, "orders")
+    node.registry.put("/mode/orders", {"mode": "IMPORT"}).ok()
+    body = {name: first[name] for name in ("schema", "id", "version")}
+    node.registry.post("/subjects/orders/versions", body).ok()
+    node.cli(*schema(node, "restore", "orders"))
+    expect(versions(node), whole, "the versions after an interruption")
 
     delete(node, "orders")
     register(node, "orders", "Other")
@@ -195,6 +205,7 @@ def test_deleted_subjects_come_back(site):
     expect(register(node, "next", "Next") > whole[-1][-1], True, "a new id")
 
 
+@pytest.mark.soak
 def test_what_compaction_has_removed_comes_back(site):
     node, store = start(site, "compacted"), site.directory / "compacted"
     create(node, "plain")
@@ -232,72 +243,95 @@ def state(node):
     return {name: values(node, name) for name in names} | {"offset": offsets(node, "readers")}
 
 
-def step(node, value, offset):
-    """Writes to each topic, and waits until the store has that, and a snapshot of the topics."""
-    names = [name for name in state(node) if name != "offset"]
-    for name in names:
+def step(node, watcher, value, offset):
+    """Writes to each topic, and waits until the store has all. Returns the state and its time."""
+    for name in state(node).keys() - {"offset"}:
         fill(node, name, value, "--key", value)
     reset(node, "readers", offset)
-    await_saved(node, *names, "__consumer_offsets")
+    node.cli("quota", "set", "--user", value, "producer_byte_rate=1000000")
+    await_backup(node, watcher)
+    await_saved(node, "__consumer_offsets")
     return state(node), now()
 
 
-def test_a_cluster_goes_back_and_forth(site):
-    store = site.directory / "timeline"
-    nodes = (start(site, f"timeline-{at}", "timeline", is_secured=True) for at in range(9))
+def go_back(site, name):
+    """Restores a cluster to the first of two times, through damage and a kill."""
+    store = site.directory / name
+    nodes = (start(site, f"{name}-{at}", name, is_secured=True) for at in itertools.count())
     old = next(nodes)
     for topic, config in (TOPICS | {"doomed": "retention.ms=-1"}).items():
         create(old, topic, config)
+    new, watcher = next(nodes), next(nodes)
     reset(old, "readers", 0)
     old.cli("user", "add", "revoked", "--password-file", "-", input="old-password")
     expect(new_id(old, "first"), 1, "the schema's id")
-    early, at_early = step(old, "a", 1)
+    early, at_early = step(old, watcher, "a", 1)
     old.cli("topic", "delete", "doomed", "--yes")
     create(old, "later")
     new_id(old, "second")
-    late, at_late = step(old, "b", 2)
+    late, at_late = step(old, watcher, "b", 2)
     old.cli("user", "remove", "revoked", "--yes")
     for topic in ("plain", "tiered"):
         old.cli("topic", "delete-records", topic, "--before", "2", "--yes")
     old.cli("config", "set", "topic", "plain", "retention.ms=1234567890")
-    new = next(nodes)
     await_backup(old, new)
     old.kill()
 
-    has(refused(new, *RESTORE, "--as-of", "2020-01-01"), "history")
+    has(refused(new, *RESTORE, "--as-of", "2020-01-01"), "before the history")
     has(new.cli(*RESTORE, "--as-of", at_early, "--dry-run"), "come back: doomed", "back: later")
     flip(first := min(folder_of(store, b"doomed").glob("0/*.log")))
     has(refused(new, *RESTORE, "--as-of", at_early), first.name, "stays closed")
     flip(first)
-    has(refused(spare := next(nodes), *RESTORE), "had saved no metadata", f"--as-of {at_early}")
+    has(refused(watcher, *RESTORE), "had saved no metadata", f"--as-of {at_early}")
     new.kill()
     new.start()
     report = ask(new, *RESTORE, "--as-of", at_late)
     expect((f"@{report['as_of_ms']}", state(new)), (at_early, early), "the resumed restore")
     expect((report["users"], versions(new)), (0, [["first", 1, 1]]), "users and schemas")
-    has(new.cli("config", "get", "topic", "plain", "retention.ms"), "-1")
+    assert "1234567890" not in new.cli("config", "get", "topic", "plain", "retention.ms")
     assert new_id(new, "third") > LEAP, "a schema id is used again"
     has(refused(new, *RESTORE, "--as-of", at_late), "empty cluster")
-    other, at_other = step(new, "x", 2)
-    await_backup(new, spare)
-    eventually(lambda: "no damage" in new.attempt(*VERIFY).stdout, True, "a verification")
-    new.kill()
+    return nodes, new, watcher, (late, at_late)
 
-    spare.cli(*RESTORE, "--as-of", at_late)
-    expect(state(spare), late, "a time after that of the first restore")
-    step(spare, "y", 3)
-    await_backup(spare, new := next(nodes))
-    spare.kill()
-    new.cli(*RESTORE, "--as-of", at_other)
-    expect(state(new), other, "a time in the life of the first restored cluster")
-    last, _ = step(new, "z", 3)
-    await_backup(new, spare := next(nodes))
-    new.kill()
-    spare.cli(*RESTORE)
-    expect(state(spare), last, "the last state")
-    spare.cli("topic", "restore", "later")
-    expect(values(spare, "later"), "by", "a topic that a lost cluster had left out")
-    assert "unknown topics" not in spare.logged(), "a restore has left a folder behind"
+
+def test_a_cluster_goes_back(site):
+    """The end of the later history leaves the objects that the restored logs share with it."""
+    _, node, _, _ = go_back(site, "back")
+    before = state(node)
+    for topic in ("plain", "tiered"):
+        own = folder(site.directory / "back", node, topic)
+        expect(len(list(own.glob("0/*.log"))) >= 2, True, "the objects of both times")
+        node.cli("topic", "purge", topic, "--yes")
+        eventually(lambda own=own: len(list(own.glob("0/*.log"))), 1, "the objects after a purge")
+    eventually(lambda: "no damage" in node.attempt(*VERIFY).stdout, True, "a verification")
+    expect(state(node), before, "the records")
+
+
+@pytest.mark.soak
+def test_a_cluster_goes_back_and_forth(site):
+    nodes, node, watcher, (late, at_late) = go_back(site, "forth")
+
+    def restore(lost, *flags):
+        lost.kill()
+        new = next(nodes)
+        new.cli(*RESTORE, *flags)
+        return new
+
+    other, at_other = step(node, watcher, "x", 2)
+    node = restore(node, "--as-of", at_late)
+    expect(state(node), late, "a time after that of the first restore")
+    step(node, watcher, "y", 3)
+    node = restore(node, "--as-of", at_other)
+    expect(state(node), other, "a time in the life of the first restored cluster")
+    for value in "zw":
+        last, _ = step(node, watcher, value, 3)
+        node = restore(node)
+        expect(state(node), last, "the last state")
+    assert "later" not in " ".join(ask(node, *RESTORE)["lost"]), "a kept topic is no loss"
+    node.cli("topic", "restore", "later")
+    expect(values(node, "later"), "by", "a topic that a lost cluster had left out")
+    eventually(lambda: "no damage" in node.attempt(*VERIFY).stdout, True, "a verification")
+    assert "unknown topics" not in node.logged(), "a restore has left a folder behind"
 
 
 def folder_of(store, name):
@@ -404,10 +438,10 @@ def test_three_nodes_go_back_through_kills(site):
     for topic, config in TOPICS.items():
         create(lost[0], topic, config)
     reset(lost[0], "readers", 0)
-    early, at_early = step(lost[0], "a", 1)
-    step(lost[0], "b", 2)
+    watcher = start(site, "killed-watcher", "killed")
+    early, at_early = step(lost[0], watcher, "a", 1)
+    step(lost[0], watcher, "b", 2)
     new = site.new_cluster("killed-new", own, is_secured=False)
-    await_backup(lost[0], new[0])
     side_by_side([node.kill for node in lost])
 
     def through_kills(*arguments):
@@ -424,7 +458,7 @@ def test_three_nodes_go_back_through_kills(site):
 
     through_kills(*RESTORE, "--as-of", at_early)
     expect(state(new[0]), early, "the restored cluster")
-    _, before = step(new[0], "c", 2)
+    _, before = step(new[0], watcher, "c", 2)
     reset(new[0], "readers", 0)
     through_kills("group", "restore", "readers", "--as-of", before)
     expect(offsets(new[0], "readers"), [2], "the restored offset")

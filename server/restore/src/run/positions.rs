@@ -72,8 +72,6 @@ impl<'a> Search<'a> {
             let mut replay = Replay::new(self.wanted, name == SHARE_GROUP_STATE);
             Reader::new(&archive, None, |piece| self.take(&mut replay, piece)).copy(&log).await?;
             found = replay.positions();
-            // A later copy lacks them, so they were removed.
-            found.iter_mut().for_each(|one| one.remove_at(log.saved));
         }
         Ok(found)
     }
@@ -245,8 +243,11 @@ impl<'a> Places<'a> {
 /// All positions of a group, also removed ones.
 async fn read(cx: &Context, group: &str, time: Option<Timestamp>) -> Result<Vec<Position>> {
     cx.step("reading the positions", 0);
-    let search = Search::new(cx, Wanted { group: Some(group), topic: None }, time, time.is_none());
+    let mut search =
+        Search::new(cx, Wanted { group: Some(group), topic: None }, time, time.is_none());
     let mut found = search.topic(CONSUMER_OFFSETS).await?;
+    // Only a queue is worth the whole history of the queues.
+    search.goes_back &= found.is_empty();
     if found.iter().all(|one| one.removal.is_some()) {
         found.extend(search.topic(SHARE_GROUP_STATE).await?);
     }

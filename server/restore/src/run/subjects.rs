@@ -48,7 +48,7 @@ pub(super) async fn find(cx: &Context, names: &[String]) -> Result<SubjectsFound
         let names = some(&search.missing);
         return Err(Error::Final(match time {
             Some(_) => format!("these subjects had no version at that time: {names}"),
-            None => format!("the history has no version of these subjects: {names}"),
+            None => format!("the history has no deleted version of these subjects: {names}"),
         }));
     }
     if search.found.bytes() > ANSWER_BYTES {
@@ -78,7 +78,7 @@ impl Search {
         let mut older = archive.copies().await?;
         older.pop();
         loop {
-            self.take(|name| history.live(name).or_else(|| history.before_deletion(name)))?;
+            self.take(|name| history.last(name))?;
             let Some(time) = older.pop().filter(|_| !self.missing.is_empty()) else {
                 return Ok(());
             };

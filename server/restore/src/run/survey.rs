@@ -200,7 +200,10 @@ async fn state(
 ) -> Result<Option<RemoteManifest>> {
     let mut archive = Archive::open(cx, &topic.name, partition).await?;
     cx.advance(1);
-    let Some(manifest) = archive.manifest.clone() else { return Ok(None) };
+    let Some(mut manifest) = archive.manifest.clone() else { return Ok(None) };
+    let is_ended = manifest.is_ended();
+    // The plan holds all manifests at once.
+    manifest.history = Default::default();
     let empty = RemoteLog::starting_at(manifest.log.end);
     let log = match when.as_of {
         Some(time) => archive.resolve(time).await?.map_or(empty, |state| state.log),
@@ -208,7 +211,7 @@ async fn state(
         None => {
             let (name, index) = (&topic.name, partition.index.0);
             let loss = || format!("all records of {name}-{index}: its leader made no backups");
-            cx.report.borrow_mut().lost.extend((manifest.is_ended() && !when.is_ended).then(loss));
+            cx.report.borrow_mut().lost.extend((is_ended && !when.is_ended).then(loss));
             return Ok(Some(manifest));
         }
     };

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use crate::config::Config;
+use crate::config::{Config, Mode};
 use crate::record::Key;
 use crate::state::{Entry, State};
 use crate::subject;
@@ -65,10 +65,16 @@ impl History {
         self.state.has_subject(&name, false).then(entries)
     }
 
-    /// A watched subject before its last deletion.
+    /// A watched subject as it is, or else before its last deletion. In the mode IMPORT it counts
+    /// as deleted, since an interrupted restore leaves it so, with some of its versions.
     #[must_use]
-    pub fn before_deletion(&self, name: &str) -> Option<Subjects> {
-        let mut found = self.watched.get(&subject::normalize(name))?.clone()?;
+    pub fn last(&self, name: &str) -> Option<Subjects> {
+        let name = subject::normalize(name);
+        let is_whole = self.state.modes().get(&name) != Some(&Mode::Import);
+        if let Some(live) = self.live(&name).filter(|_| is_whole) {
+            return Some(live);
+        }
+        let mut found = self.watched.get(&name)?.clone()?;
         found.highest_ids = self.state.highest_ids();
         Some(found)
     }
@@ -167,7 +173,7 @@ mod tests {
 
     /// Words like `a1=7` for a version with an id, `a1=7>b` with a reference, `a1=7!` if it is
     /// soft-deleted, `a1-` for its tombstone, `a9x` for the subject's soft delete, and `a0c` and
-    /// `a0u` for its config and that config's tombstone.
+    /// `a0u` for its config and that config's tombstone. `a0i` sets the mode IMPORT.
     fn replayed(words: &str) -> History {
         let mut history = History::watching(&["a".to_owned()]);
         for (offset, word) in (0..).zip(words.split_whitespace()) {
@@ -185,6 +191,7 @@ mod tests {
                 "-" => (Key::Schema(name, number), None),
                 "x" => (Key::DeleteSubject(name), Some(json!({"version": number}))),
                 "c" => (Key::Config(name), Some(json!({"compatibilityLevel": "FULL"}))),
+                "i" => (Key::Mode(name), Some(json!({"mode": "IMPORT"}))),
                 _ => (Key::Config(name), None),
             };
             let value = value.map(|value| value.to_string().into_bytes());
@@ -205,7 +212,8 @@ mod tests {
     #[test]
     fn a_subject_is_kept_as_it_was_before_its_last_deletion() {
         for (words, expected) in [
-            ("a1=1 a2=2", None),
+            ("a1=1 a2=2", Some("a1=1 a2=2")),
+            ("a1=1 a2=2 a2x a2- a1- a0i a1=1", Some("a1=1 a2=2")),
             ("a1=1 a2=2 a0c a2x a0u a2- a1-", Some("a1=1 a2=2 a0c")),
             ("a1=1 a2=2 a1=1! a2=2!", Some("a1=1! a2=2")),
             ("b1=1 b2=3 c1=4 a1=2>b a1x a1- b2x b1- b2-", Some("a1=2 b1=1")),
@@ -213,7 +221,7 @@ mod tests {
             // Compaction has left only the end.
             ("a2x a1- a2-", None),
         ] {
-            let found = replayed(words).before_deletion("a");
+            let found = replayed(words).last("a");
             assert_eq!(found.as_ref().map(outline).as_deref(), expected, "{words}");
         }
     }

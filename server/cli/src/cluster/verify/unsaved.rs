@@ -28,16 +28,15 @@ pub(super) fn problem(
     facts: Option<&RemoteLogFacts>,
     interval_ms: i64,
 ) -> Option<(String, &'static str)> {
-    // Positions are listed two intervals late, and twice that while their copy is replaced.
-    let delay_ms = if is_internal(topic) { interval_ms.saturating_mul(4) } else { 0 };
-    let most_ms = interval_ms.saturating_mul(2).max(LEAST_LATE_MS).saturating_add(delay_ms);
+    let most_ms = interval_ms.saturating_mul(2).max(LEAST_LATE_MS);
     match facts.map_or(-1, |facts| facts.unsaved_ms) {
         _ if topic == TRANSACTION_STATE => None,
         ..0 => Some((
             "its leader makes no backup of it".to_owned(),
             "set remote.log.backup.interval.ms on all brokers, and finish the topic's restore",
         )),
-        ms if ms > most_ms => Some((
+        // Positions wait on purpose, and each new leader starts that wait again.
+        ms if ms > most_ms && !is_internal(topic) => Some((
             format!("its backup lacks the records of the last {}", duration(ms)),
             "follow the findings of `corelog cluster status`",
         )),
@@ -56,8 +55,8 @@ mod tests {
             ("t", Some(-1), "no backup"),
             ("t", Some(120_000), ""),
             ("t", Some(120_001), "lacks the records"),
-            ("__consumer_offsets", Some(360_000), ""),
-            ("__consumer_offsets", Some(360_001), "lacks the records"),
+            ("__consumer_offsets", Some(360_001), ""),
+            ("__consumer_offsets", Some(-1), "no backup"),
             (TRANSACTION_STATE, None, ""),
         ] {
             let facts =

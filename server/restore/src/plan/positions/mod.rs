@@ -63,13 +63,6 @@ pub(crate) struct Present<'a> {
     pub(crate) source: Option<TopicId>,
 }
 
-impl Position {
-    /// Notes a removal, unless one is known.
-    pub(crate) fn remove_at(&mut self, time: Timestamp) {
-        self.removal.get_or_insert(Removal { time, with_group: false });
-    }
-}
-
 impl State {
     pub(crate) fn offset(&self) -> Offset {
         match self {
