@@ -29,6 +29,10 @@ const FLOOR: (u64, u64, u64) = (1000, 4 << 20, 1 << 30);
 
 const COUNT: Threshold = Threshold { begin: 15, end: 4, floor: 3 };
 
+/// A new controller has noisier figures than its predecessor, which would allow moves for counts
+/// that the load has forbidden so far. So in a cluster that has not changed, these begin later.
+const FIRST_COUNT: Threshold = Threshold { begin: 30, ..COUNT };
+
 /// Until a whole day has been seen, a wave cannot be told from a lasting load. So only a gross
 /// imbalance begins moves for load, only if leaderships cannot correct it, and only in a cluster
 /// that has changed.
@@ -202,7 +206,8 @@ impl Replicas {
             false => ((is_gross || goes_on(Cause::Load)).then_some(GROSS), 20, 5),
         };
         let bytes = Some(resumed(Cause::Bytes, Threshold { begin, end, floor }));
-        Thresholds { load, bytes, count: Some(resumed(Cause::Count, COUNT)) }
+        let count = if cx.day.is_complete() || self.has_changed { COUNT } else { FIRST_COUNT };
+        Thresholds { load, bytes, count: Some(resumed(Cause::Count, count)) }
     }
 
     /// Begins what it can. A move is dropped if its partition has changed, or its target is full.
