@@ -10,7 +10,6 @@ from tests.clients.services.console_support import Console
 from tests.clients.services.test_connect import changes, worker
 from tests.clients.services.test_queues import ask, fill
 from tests.clients.services.test_redrive import new_queue, reject
-from tests.clients.services.test_restore import settings
 from tests.clients.suite.report import eventually, expect
 
 ALLOWLIST = pathlib.Path(__file__).parents[3] / "server/cli/src/embedded/allowed.rs"
@@ -46,6 +45,7 @@ MIRROR_CASES = (
 )
 # These need a backup, and are judged by the topics and groups that exist.
 RESTORE_CASES = ("topic restore t --as=again", "group restore readers")
+BACKUPS = {"remote.log.storage.system.enable": "true", "remote.log.backup.interval.ms": 200}
 CONNECTOR = json.dumps({"connector.class": "Sink", "table": "other"})
 ACCEPTING = {"POST /connectors": (201, {}), "PATCH /connectors/c/config": (200, {})}
 # Such a cluster writes nothing by itself.
@@ -130,7 +130,7 @@ def test_only_the_command_without_the_flag_changes_something(site):
 
 
 def test_only_a_restore_without_the_flag_brings_something_back(site):
-    node = site.node("dry-restores", settings(site, "store"))
+    node = site.node("dry-restores", BACKUPS)
     node.cli("topic", "create", "t")
     fill(node, "t", ["a", "b"])
     node.cli("group", "reset", "readers", "--topic=t", "--to=latest")

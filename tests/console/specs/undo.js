@@ -170,8 +170,12 @@ test.long("a group's reset and its deletion are undone", async () => {
   await on.cli(["group", "delete", "--", HOSTILE]);
   await eventually(() => saved(), 2);
   await visit(page, "/groups");
-  const { text } = await act(page, "Restore offsets", { fields: { Group: HOSTILE } });
-  assert.match(text, /Restored 1 offset/);
+  await see(await openAction(page, "Restore offsets", { Group: HOSTILE }), "Restores 1 offset");
+  await visit(page, `/groups?name=${encodeURIComponent(HOSTILE)}`);
+  await see(page, "There is no such group");
+  const again = await openAction(page, "Restore offsets");
+  await again.locator("button[type=submit]:enabled").click();
+  await see(page, "Lag in records", "Restored 1 offset");
   assert.equal(await offset(), 2);
 });
 

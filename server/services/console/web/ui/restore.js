@@ -21,9 +21,10 @@ export function asOfFlags({ state, time }) {
 
 /**
  * `last` names what is restored without a time.
- * @param {{last: string, form: {values: AsOf, field: (name: keyof AsOf) => object}}} props
+ * @param {{last: string, children?: unknown,
+ *   form: {values: AsOf, field: (name: keyof AsOf) => object}}} props
  */
-export function AsOfFields({ last, form }) {
+export function AsOfFields({ last, form, children }) {
   const options = [
     { value: "last", label: last },
     { value: "time", label: "The state at a time" },
@@ -31,6 +32,7 @@ export function AsOfFields({ last, form }) {
   return html`<div class="fields">
     <${SelectField} label="Go back to" options=${options} ...${form.field("state")} />
     ${form.values.state === "time" && html`<${TimeField} ...${form.field("time")} />`}
+    ${children}
   </div>`;
 }
 

@@ -70,8 +70,9 @@ export function RestoreGroup({ name, exists }) {
     <p>The offsets come from the cluster's backup. Stop the group's consumers first.</p>
     ${name === undefined &&
     html`<${TextField} label="Group" mono required ...${form.field("group")} />`}
-    <${AsOfFields} last="The state before a deletion" form=${form} />
-    <${TextField} label="Topic" mono placeholder="All" ...${form.field("topic")} />
+    <${AsOfFields} last="The state before a deletion" form=${form}>
+      <${TextField} label="Topic" mono placeholder="All" ...${form.field("topic")} />
+    <//>
     <${CheckboxField}
       label="Skip damaged objects"
       hint="Older offsets may come back in place of theirs."

@@ -79,14 +79,15 @@ export function RestoreTopic({ past: { name, id, deleted_ms: deleted }, isTaken 
     onOpen=${form.reset}
   >
     <p>The records come back in a new topic, with their offsets and the configs of that time.</p>
-    <${AsOfFields} last="The last saved state" form=${form} />
-    <${TextField}
-      label="Restore as"
-      mono
-      required
-      error=${nameProblem(target)}
-      ...${form.field("target")}
-    />
+    <${AsOfFields} last="The last saved state" form=${form}>
+      <${TextField}
+        label="Restore as"
+        mono
+        required
+        error=${nameProblem(target)}
+        ...${form.field("target")}
+      />
+    <//>
     <${CheckboxField}
       label="Restore the groups' offsets"
       hint="Only groups without members are changed."
