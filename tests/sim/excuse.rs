@@ -144,8 +144,6 @@ excuses! {
     /// A leader appends below the store's end, after a rollback of the only copy or while tiering
     /// was off.
     UnheldLeader = [0.2, 1.5, 0.0],
-    /// Uploaded records count as deletable in a topic whose tiering may be turned off.
-    MayTurnTieringOff = [23.0, 27.0, 0.0],
     /// A quorum is recovered from a survivor, which may lack acknowledged changes.
     LostMajority = [0.0, 0.0, 8.0],
     /// A second quorum is seeded, or a node logs an error, after a wipe while forming or a lost

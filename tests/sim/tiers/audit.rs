@@ -239,6 +239,10 @@ impl Audit {
                 history.on_leading(epoch, view.end.offset);
             }
             history.on_offsets(node.id, view.start..view.end.offset);
+            let tiering = log.config().tiering;
+            if !tiering.is_enabled && tiering.deletes_on_disable {
+                history.on_turned_off(view.local);
+            }
             let starts = |view: View| (view.start, view.local);
             if replica.view.map(starts) != Some(starts(view)) && may_tier(&history.configs) {
                 env.trace.note(env.now, "starts", &[], &(partition, starts(view)));

@@ -46,6 +46,10 @@ pub(super) struct History {
     /// The last epoch in which a replica has reported that it differs from the store.
     pub(super) diverged_in: Option<LeaderEpoch>,
     written: BTreeMap<(LeaderEpoch, Offset), Written>,
+    /// The highest end that a tier has had.
+    tiered_end: Offset,
+    /// Whether a replica has had tiering off since then, with the order to delete the tier.
+    was_turned_off: bool,
     committed_end: Offset,
     committed_epoch: LeaderEpoch,
     /// Whether a leader has lacked committed offsets, or two batches were committed at one offset.
@@ -128,6 +132,13 @@ impl History {
         }
     }
 
+    /// A replica has the order to delete the records below its local start. Its leader may then end
+    /// the tier.
+    pub(super) fn on_turned_off(&mut self, local: Offset) {
+        self.was_turned_off |= self.tiered_end > Offset::ZERO;
+        self.deletable = self.deletable.max(local.min(self.tiered_end));
+    }
+
     /// Whether a deletion, or retention on any branch, allows this log start offset.
     pub(super) fn may_start_at(&mut self, start: Offset, wall: i64) -> bool {
         if start <= self.deletable {
@@ -178,6 +189,9 @@ impl History {
         {
             return Err(format!("T4: {:?} replaces {old:?}", new.manifest.claim));
         }
+        if self.was_turned_off && self.tiered().is_some() && !new.is_tiered() {
+            self.deletable = self.deletable.max(self.tiered_end);
+        }
         let unlisted = self.tiered().and_then(|old| old.batches.iter().rfind(|one| !new.has(one)));
         if let Some(last) = unlisted.cloned().filter(|last| !self.may_start_at(last.end(), wall)) {
             return Err(format!("T2: the manifest of {start}..{end} has lost {:?}", last.id()));
@@ -186,9 +200,8 @@ impl History {
             self.check_backup(&new)?;
         } else if !self.may_start_at(start, wall) {
             return Err(format!("T2: the manifest starts at {start}, not {}", self.deletable));
-        } else if Excuse::MayTurnTieringOff.covers(may_drop(&self.configs) && end > self.deletable)
-        {
-            self.deletable = self.deletable.max(end);
+        } else {
+            self.tiered_end = self.tiered_end.max(end);
         }
         self.listing = Some(new);
         Ok(())

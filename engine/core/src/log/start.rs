@@ -113,12 +113,18 @@ impl LogImage {
     }
 
     /// Gives a recovered log its start. A tiered log without one has been rescanned, or an earlier
-    /// release had yet to learn it. It starts at 0 until the store or its leader raise that.
+    /// release had yet to learn it. It starts at 0 until the store or its leader raise that, unless
+    /// its local start is inside a segment: local copies are deleted by whole segments.
     pub(crate) fn settle_start(&mut self, is_tiered: bool, has_store: bool) {
         self.epochs.trim_before(self.epochs_from());
-        let start =
-            self.tiered_start.unwrap_or(if is_tiered { Offset::ZERO } else { self.log_start });
-        self.tiered_start = (has_store || is_tiered || start < self.log_start).then_some(start);
+        let local = self.log_start;
+        // A rescan shows a missing file as a gap, which ends at the purged offset.
+        let is_inside = (self.purged..self.end.offset).contains(&local)
+            && self.segments.iter().all(|segment| segment.base != local)
+            && self.segments[0].base < local;
+        let least = if is_tiered && !is_inside { Offset::ZERO } else { local };
+        let start = self.tiered_start.unwrap_or(least);
+        self.tiered_start = (has_store || is_tiered || start < local).then_some(start);
     }
 
     /// The name of an empty file that repeats the log start offset, for a recovery without a

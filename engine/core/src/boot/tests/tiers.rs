@@ -16,7 +16,7 @@ use crate::manifest::record::{Header, Record, decode, encode};
 use crate::metadata::record::{ConfigRecord, ConfigResource};
 use crate::metadata::tiering::TieringCommand;
 use crate::metadata::{self, Command};
-use crate::position::{Boundary, LogVersion};
+use crate::position::{Boundary, LogVersion, SegmentEnd};
 use crate::producer::Producers;
 use crate::tiered;
 
@@ -190,4 +190,17 @@ fn a_store_whose_first_batch_follows_its_start_supplies_all_epochs() {
     let (mut log, _) = rescanned();
     log.add_earlier_epochs(Offset(0), &[(LeaderEpoch(2), Offset(10))]);
     assert!(!log.lacks_epochs());
+}
+
+#[test]
+fn a_local_start_inside_a_segment_is_the_log_start() {
+    // The segments have the offsets 10 to 19 and 20 to 29. The last gap ends at `purged`.
+    for (local, purged, start) in [(10, 0, 0), (13, 0, 13), (13, 20, 0), (20, 0, 0), (30, 0, 0)] {
+        let mut image = LogImage::starting(LogVersion::default(), Offset(10));
+        image.roll(SegmentEnd { next_offset: Offset(20), bytes: 100 });
+        (image.log_start, image.purged, image.end.offset) =
+            (Offset(local), Offset(purged), Offset(30));
+        image.settle_start(true, true);
+        assert_eq!(image.tiered_start, Some(Offset(start)), "{local} {purged}");
+    }
 }
