@@ -99,3 +99,36 @@ def test_starts_that_the_earlier_release_has_yet_to_learn(binary: Path, stage: S
                 history.offload()
                 history.check()
     corelog(stage, "cluster verify --remote")
+
+
+@rolling("upgrade-switches", make=SharedDirectory)
+def test_switches_while_the_releases_differ(binary: Path, stage: Stage) -> None:
+    """Each release continues a manifest in which the other has turned a backup into a tier."""
+    new, old, last = stage.cluster.nodes
+    one, other = History(stage, "switched-by-new"), History(stage, "switched-by-old")
+    manifests = [stage.cluster.directory / "store" / topic_id(stage, it.topic) / "0/manifest"
+                 for it in (one, other)]
+
+    def versions() -> set[int]:
+        return {path.read_bytes()[4] for path in manifests}
+
+    def use(*histories: History) -> None:
+        for history in histories:
+            history.write()
+            history.offload()
+            history.check()
+
+    for history, manifest in zip((one, other), manifests, strict=True):
+        history.write()
+        until(lambda at=manifest.parent: require(any(at.glob("*.log")), "there is no backup"))
+    stage.cluster.binary = binary
+    upgrading.restart(stage, new, binary)
+    for leader, histories in ((new, [one]), (old, [one, other]), (new, [one, other])):
+        with upgrading.leading(stage, leader):
+            use(*histories)
+        assert versions() == {1}
+    for node in (old, last):
+        upgrading.restart(stage, node, binary)
+    until(lambda: require(versions() == {2}, "a manifest has the old format"))
+    use(one, other)
+    corelog(stage, "cluster verify --remote")

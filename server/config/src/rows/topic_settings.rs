@@ -257,7 +257,7 @@ pub(crate) const TOPIC: &[Setting] = &[
     .doc("A segment is copied to tiered storage at this age; -1 follows `local.retention.ms`."),
     topic_row("remote.log.copy.disable", Kind::Bool, &[])
         .default("false")
-        .doc("Copy nothing more to tiered storage."),
+        .doc("Move no more records to tiered storage. Backups still save the topic."),
     topic_row("remote.log.delete.on.disable", Kind::Bool, &[])
         .default("false")
         .doc("Allow turning tiering off, which deletes the records that are only remote."),
