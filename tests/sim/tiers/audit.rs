@@ -74,6 +74,12 @@ pub enum TierPath {
     HistoryExpired,
     /// An earlier state was read that had objects which are retired by now.
     Recalled,
+    /// A saved state was restored whole.
+    Restored,
+    /// The same without a damaged object.
+    RestoredWithGap,
+    /// A restore has continued a log that an earlier attempt had begun.
+    RestoreResumed,
 }
 
 /// The state of a log at the end of a turn.
@@ -102,7 +108,7 @@ pub(super) struct Audit {
     image: Arc<Image>,
     pub(super) histories: BTreeMap<TopicPartition, History>,
     replicas: BTreeMap<(BrokerId, ShardId, TopicPartition), Replica>,
-    parsed: Parsed,
+    pub(super) parsed: Parsed,
     /// Those of the brokers with backups, by incarnation.
     pub(super) promises: BTreeMap<[u8; 16], Promise>,
     /// The keys that were listed when their topics were deleted.

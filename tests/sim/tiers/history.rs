@@ -241,6 +241,13 @@ impl History {
         Ok(())
     }
 
+    /// A restore ends the transactions that are open after a batch as these markers have.
+    pub(super) fn markers_after(&self, last: &Batch) -> Vec<Rc<Batch>> {
+        let later = self.written.range(last.id()..).skip(1).map(|(_, one)| one);
+        let markers = later.filter(|one| one.is_committed && one.batch.header.is_control());
+        markers.map(|one| one.batch.clone()).collect()
+    }
+
     /// T5: a compacted log's backup replays to the state that the log had at the backup's end.
     fn check_backup(&self, listing: &Listing) -> Check {
         let is_checked = self.is_compacted() && !self.was_skipped;
@@ -249,10 +256,7 @@ impl History {
         let mut branch = Vec::from_iter(branch.map(|one| one.batch.clone()));
         branch.reverse();
         let start = listing.manifest.log.start.max(branch[0].base());
-        // A restore ends the open transactions as their later markers have.
-        let later = self.written.range(last.id()..).skip(1).map(|(_, one)| one);
-        let markers = later.filter(|one| one.is_committed && one.batch.header.is_control());
-        let markers = Vec::from_iter(markers.map(|one| one.batch.clone()));
+        let markers = self.markers_after(last);
         let state = |log: &[Rc<Batch>]| replay(&[log, &markers[..]].concat(), start);
         let (found, expected) = (state(&listing.batches), state(&branch));
         let keys = expected.keys().chain(found.keys());

@@ -2,13 +2,14 @@
 //!
 //! - `plan`: the choices of a seed; `store`: the store's faults
 //! - `audit`: the checks, on each partition's `history` and on the `listing` of its manifest
-//! - `past`: the checks on its earlier states
+//! - `past`: the checks on its earlier states; `restore`: the load of one of them
 
 mod audit;
 mod history;
 mod listing;
 mod past;
 pub(crate) mod plan;
+mod restore;
 mod store;
 #[cfg(test)]
 mod tests;
@@ -32,6 +33,7 @@ use corelog_core::shard::registration::Standing;
 use self::audit::Audit;
 pub use self::audit::TierPath;
 use self::past::Promise;
+pub(crate) use self::restore::{Attempt, Restore};
 pub use self::store::Fate;
 use self::store::{LATEST_US, StoreFaults};
 use crate::sim::rng::Rng;
@@ -85,6 +87,7 @@ pub(crate) struct Tiering {
     pace_ms: u64,
     has_backups: bool,
     keep_ms: u64,
+    restore_rng: Rng,
     rng: Rng,
 }
 
@@ -111,6 +114,7 @@ impl Tiering {
             pace_ms,
             has_backups: rng.one_in(2),
             keep_ms: pace_ms * Rng::stream(seed, "keep").pick(&[0, 10, 40, ENDLESS_KEEP]),
+            restore_rng: Rng::stream(seed, "restores"),
             rng,
         })
     }
@@ -118,6 +122,11 @@ impl Tiering {
     /// Ends the store's faults. Delayed operations still arrive.
     pub(crate) fn heal(&mut self) {
         self.faults.heal();
+    }
+
+    /// The fate of a download of a restore.
+    pub(crate) fn fate(&mut self, now: u64, broker: BrokerId) -> Fate {
+        self.faults.fate(now, broker)
     }
 
     pub(crate) fn into_paths(self) -> Vec<TierPath> {

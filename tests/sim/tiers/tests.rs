@@ -2,8 +2,9 @@
 
 use super::{Fate, TierPath};
 use crate::sim::cluster::{Path, Summary, run_with};
-use crate::sim::scenario::Workloads;
+use crate::sim::scenario::{Scenario, Workloads};
 use crate::sim::trace::Detail;
+use crate::sim::world;
 
 fn run(seed: u64) -> Summary {
     let workloads = Workloads { has_tiers: true, ..Workloads::default() };
@@ -36,6 +37,21 @@ fn a_few_seeds_reach_the_rare_paths() {
     for seed in (25..500).step_by(5) {
         let counters = run(seed).counters;
         missing.retain(|path| counters.get(Path::Tier(*path)) == 0);
+        if missing.is_empty() {
+            return;
+        }
+    }
+    panic!("never reached: {missing:?}");
+}
+
+#[test]
+fn a_few_seeds_restore_through_crashes_and_damage() {
+    let mut missing = vec![TierPath::Restored, TierPath::RestoredWithGap, TierPath::RestoreResumed];
+    let workloads = Workloads { has_tiers: true, ..Workloads::default() };
+    for seed in 0..100 {
+        let run = world::run_with(seed, Scenario::of(seed), workloads, Detail::Hash);
+        let paths = run.unwrap_or_else(|it| panic!("{seed}: {}", it.why)).tier_paths;
+        missing.retain(|path| !paths.contains(path));
         if missing.is_empty() {
             return;
         }

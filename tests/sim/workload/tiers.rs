@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use corelog_core::id::TopicId;
 use corelog_core::io::request::Request;
 use corelog_core::metadata::Command;
 use corelog_core::metadata::command::{AlterConfigs, Alteration, Configured, Mode};
 
 use super::{Asking, Setting, Wish, Workload};
-use crate::sim::model::{Retention, Topic};
+use crate::sim::model::{Model, Retention, Topic};
 use crate::sim::tiers::plan::{draw_change, draw_configs};
 
 impl Workload {
@@ -36,6 +37,19 @@ impl Workload {
         }
         let drawn = draw_configs(may_drop, rng).into_iter();
         configs.extend(drawn.map(|(name, value)| (name, Some(value))));
+    }
+
+    /// Asks for the topic that a restore loads, which takes copied batches as a mirrored one does.
+    pub(crate) fn create_restored(
+        &mut self,
+        model: &mut Model,
+        setting: Setting,
+        id: TopicId,
+    ) -> Asking {
+        let configs = [(corelog_core::mirror::NAME, "restore"), ("cleanup.policy", "delete")];
+        let configs = configs.map(|(name, value)| (name.to_owned(), Some(value.to_owned())));
+        let topic = Topic::apart(format!("restored-{id}"), 1);
+        self.make(model, setting, id, topic, configs.into())
     }
 
     /// Like a pin, the change is checked only for its errors.

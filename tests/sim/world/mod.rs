@@ -15,6 +15,7 @@ mod mirrors;
 pub(crate) mod node;
 mod queues;
 mod replies;
+mod restores;
 mod run;
 mod tiers;
 mod transactions;
@@ -40,7 +41,7 @@ use crate::sim::excuse::Excuse;
 use crate::sim::model::{Excuses, Model};
 use crate::sim::rng::Rng;
 use crate::sim::scenario::{BatchSizes, Geometry, Plan, Scenario};
-use crate::sim::tiers::Flight;
+use crate::sim::tiers::{Flight, Restore};
 use crate::sim::trace::Detail;
 use crate::sim::workload::{Answer, Setting, Workload};
 
@@ -96,6 +97,7 @@ struct World {
     model: Model,
     workload: Workload,
     orders: Orders,
+    restoring: Option<Restore>,
     /// What clients still do in this life.
     steps: u64,
     /// Microseconds between what clients do.
@@ -132,6 +134,7 @@ impl World {
             model: Model::new(Excuses { offline: errors, full, ..Excuses::default() }),
             workload: Workload::new(seed, sizes.largest()),
             orders: Orders::new(seed),
+            restoring: None,
             steps: 0,
             pace: 1000,
             restart_at: None,
@@ -200,17 +203,21 @@ impl World {
         Ok(())
     }
 
-    /// One client does something.
-    fn client(&mut self) -> Step<()> {
-        self.steps = self.steps.saturating_sub(1);
+    fn setting(&self) -> Setting {
         let open = self.node.hosts.iter().all(|host| host.shard.pressure() == Pressure::Open);
-        let setting = Setting {
+        Setting {
             now: self.env.now,
             wall: self.node.time(&self.env).wall,
             shards: self.node.hosts.len() as u16,
             directories: self.node.directories.count(),
             bytes: open || !self.plan.heeds_pressure,
-        };
+        }
+    }
+
+    /// One client does something.
+    fn client(&mut self) -> Step<()> {
+        self.steps = self.steps.saturating_sub(1);
+        let setting = self.setting();
         if let Some(asking) = self.workload.next(&mut self.model, setting) {
             let event = match asking.request {
                 Some(request) => Event::Request(asking.ticket, request),

@@ -147,6 +147,7 @@ impl World {
         if !self.env.rng.crash.one_in(4) {
             self.verify()?;
         }
+        self.restore_some()?;
         self.work(self.plan.steps)?;
         match self.env.rng.crash.below(4) {
             0 => self.stop().map(|_| End::Sudden),
@@ -187,6 +188,7 @@ impl World {
         }
         self.node.misrouted().map_or(Ok(()), broken)?;
         self.append_everywhere()?;
+        self.restore_all()?;
         self.await_tiering()?;
         self.verify_mirrors()?;
         self.verify()?;
