@@ -3,7 +3,7 @@
 use std::{env, fs};
 
 use super::family::Family;
-use super::{controller, crossings, kafka, own};
+use super::{controller, crossings, kafka, own, remote};
 
 /// From here on the page is made of the tables.
 const FIRST_TITLE: &str = "## Corelog's names\n";
