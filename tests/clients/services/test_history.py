@@ -15,7 +15,10 @@ THREE_DAYS_MS = 3 * 86_400_000
 
 def start(site, name, changes=None, is_secured=False):
     own = settings(site, f"{name}-store") | {"remote.log.manager.task.interval.ms": 200}
-    return site.node(name, own | (changes or {}), is_secured), site.directory / f"{name}-store"
+    node = site.node(name, own | (changes or {}), is_secured)
+    store = site.directory / f"{name}-store"
+    eventually(lambda: bool(contents(store / "metadata")), True, "the first snapshot")
+    return node, store
 
 
 def restart(node, changes):
