@@ -61,6 +61,10 @@ def saved(node, topic):
         return [fields(one, "start_offset", "end_offset") for one in rows] == ranges(node, topic)
 
     eventually(is_saved, True, f"the backup of {topic}")
+    return now()
+
+
+def now():
     moment = int(time.time() * 1000) + 1
     time.sleep(0.01)
     return f"--as-of=@{moment}"
@@ -171,6 +175,33 @@ def test_a_time_before_a_mistake(site):
     expect(planned(node, "events", f"--id={first}")["partitions"][0]["start_offset"], 3, "by id")
     node.cli(*RESTORE, "events", moment)
     expect(values(node, "events"), ["a", "b"], "the topic of that time")
+
+
+def test_a_time_between_two_saves(site):
+    """Only a start saves here."""
+    node, _ = start(site, "between", {"remote.log.backup.interval.ms": 3_600_000})
+    create(node, "orders", partitions=2)
+    write(node, "orders", "a")
+    node.kill()
+    node.start()
+    saved(node, "orders")
+    producer = Producer(node.kafka_config() | {"transactional.id": "ledger"})
+    producer.init_transactions(TOOL_S)
+    transact(producer, "commit", "early")
+    producer.begin_transaction()
+    producer.produce("orders", "undecided", partition=0)
+    producer.flush(TOOL_S)
+    moment = now()
+    producer.commit_transaction(TOOL_S)
+    node.cli("produce", "orders", "--partition=1", "-f", "json",
+             input=json.dumps({"value": "backdated", "timestamp": int(time.time() - 3600) * 1000}))
+    eventually(lambda: len(values(node, "orders")), 4, "the records")
+    node.kill()
+    node.start()
+    saved(node, "orders")
+    node.cli(*RESTORE, "orders", moment, "--as=earlier")
+    expect(values(node, "earlier"), ["a", "early"], "the committed records of that time")
+    expect(ranges(node, "earlier"), [[0, 5], [0, 0]], "the offsets, with the marker of an abort")
 
 
 def test_retention_waits_for_a_day(site):
@@ -329,7 +360,8 @@ def test_a_kill_of_the_command_and_of_the_node(site):
     eventually(lambda: node.attempt("cluster", "status").returncode, 0, "the status")
 
 
-def test_a_second_command_joins_the_restore(site):
+@pytest.mark.soak
+def test_the_repeated_command_gets_a_result_that_nobody_has_heard(site):
     node, store = start(site, "joined")
     before, hang = delete_orders(node, store)
     with half_restored(node, hang) as command:
@@ -368,3 +400,40 @@ def test_a_kill_of_any_node_of_a_cluster(site, victim):
     eventually(lambda: records(node, "orders"), before, "the records")
     replicas = ask(node, "topic", "describe", "orders")["partitions"][0]["replicas"]
     expect(sorted(replicas), [1, 2, 3], "the replicas")
+
+
+@pytest.mark.soak
+def test_a_resume_from_other_objects_starts_over(site):
+    node, store = start(site, "changed")
+    before, hang = delete_orders(node, store)
+    with half_restored(node, hang) as command:
+        own = ask(node, "topic", "describe", "orders")["id"]
+        command.kill()
+        command.wait()
+        node.kill()
+    hang.path.write_bytes(b"damaged")
+    node.start()
+    report = ask(node, *RESTORE, "orders", "--skip-damaged")
+    assert report["id"] != own, "the load has continued"
+    has("".join(report["lost"]), "all records of orders-1")
+    expect(records(node, "orders"), before[:len(PADDED)], "the records")
+
+
+@pytest.mark.soak
+def test_a_tiered_load_waits_for_its_uploads(site):
+    node, _ = start(site, "large", {"remote.log.storage.object.bytes": None})
+    create(node, "large", "remote.storage.enable=true", "local.retention.bytes=1",
+           "segment.bytes=32MiB")
+    producer, count = Producer(node.kafka_config()), 896
+    for _ in range(count):
+        producer.produce("large", bytes(512 << 10))
+    expect(producer.flush(5 * TOOL_S), 0, "the unwritten records")
+    saved(node, "large")
+    node.cli("topic", "delete", "large", "--yes")
+    node.kill()
+    node.change({"remote.log.manager.task.interval.ms": 3_600_000,
+                 "remote.log.manager.copy.max.bytes.per.second": 32 << 20})
+    node.start()
+    node.cli(*RESTORE, "large")
+    found = ask(node, "topic", "describe", "large")["partitions"][0]
+    assert found["latest"] == count and count - found["remote"]["local_start"] < 2 * 320, found
