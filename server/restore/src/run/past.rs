@@ -56,7 +56,8 @@ impl<'a> Past<'a> {
         let (mut log, later) = self.read().await?;
         let saved_end = log.end;
         if let Some(time) = self.origin.time {
-            let since = log.saved.max(created.unwrap_or_default());
+            let known = Some(log.saved).filter(|saved| saved.0 > 0).max(created);
+            let since = known.unwrap_or(time);
             log.end =
                 self.cut(&log, &later, Timestamp(since.0.saturating_sub(SKEW_MS))..time).await?;
         }

@@ -5,6 +5,7 @@ use super::*;
 use crate::record::Records;
 use crate::remote::history::{self, Unresolved};
 use crate::settings::cluster::{CORELOG_VERSION, HISTORY_LEVEL};
+use crate::tiered::restores;
 
 const KEEP_MS: u64 = 400_000;
 /// The longest time from a retirement to the deletion.
@@ -109,6 +110,32 @@ fn what_is_dropped_stays_for_the_keep_time_and_then_goes() {
         assert!(matches!(node.as_of(before), Err(Unresolved::Before(_))), "{name}");
         assert_eq!((node.changes(), node.facts().history_bytes), (vec![], 0), "{name}");
     }
+}
+
+#[test]
+fn nothing_expires_while_a_restore_reads_the_topic() {
+    let (mut node, before) = saved(&[], 21);
+    node.run(1_000);
+    node.delete_before(20);
+    let (id, source) = (crate::id::TopicId([77; 16]), own().topic);
+    let origin = restores::Restore { source, source_name: "t".into(), ..Default::default() };
+    let writer = |value: Option<&str>| {
+        let (resource, resource_name) = (ConfigResource::Topic, "copy".to_owned());
+        let (name, value) = (restores::WRITER.0.to_owned(), value.map(str::to_owned));
+        Record::Config(ConfigRecord { resource, resource_name, name, value })
+    };
+    node.cluster.publish(&[
+        Record::Topic { name: "copy".into(), id },
+        writer(Some(restores::WRITER.1)),
+        tiered::config_record(&restores::key(id), Some(&origin.to_string())),
+    ]);
+    node.run(GONE_MS + 5_000);
+    node.write(1);
+    node.run(SAVE_MS);
+    assert_eq!(node.as_of(before), Ok(Vec::from_iter(0..21)));
+    node.cluster.publish(&[writer(None)]);
+    node.run(GONE_MS);
+    assert!(matches!(node.as_of(before), Err(Unresolved::Before(_))));
 }
 
 #[test]
