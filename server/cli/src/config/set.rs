@@ -68,7 +68,7 @@ pub(super) fn run(arguments: &SetArguments) -> Result<(), Failure> {
     let changes = Changes::new(&all, unset)?;
     let names = changes.set.iter().map(|setting| setting.name.as_str());
     let unknown = unknown_names(names.filter(|_| resource.is_broker()))
-        .map_err(|why| Failure::Declined(format!("{resource} is not altered: {why}")))?;
+        .map_err(|why| Failure::Declined(format!("{resource} cannot be altered: {why}")))?;
     let mut cluster = connect(&client.bootstrap)?;
     let named = changes.set.iter().find(|setting| setting.name == TOPIC_CONFIG);
     if let Some(topic) = named.map(|setting| setting.value.trim()).filter(|it| !it.is_empty()) {
