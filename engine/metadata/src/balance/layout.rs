@@ -132,9 +132,14 @@ impl<'a> Layout<'a> {
         self.sources[partition].topic
     }
 
-    /// A partition's nodes in the input, if the plan has touched it.
+    /// A partition's nodes in the input.
+    pub(super) fn initial(&self, partition: usize) -> &[usize] {
+        &self.initial[self.position(partition)]
+    }
+
+    /// The same, if the plan has touched it.
     pub(super) fn before(&self, partition: usize) -> Option<&[usize]> {
-        self.causes[partition].map(|_| &self.initial[self.position(partition)])
+        self.causes[partition].map(|_| self.initial(partition))
     }
 
     /// Notes that a partition's move takes a broker beyond its even share of the topic.

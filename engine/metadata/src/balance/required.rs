@@ -36,13 +36,13 @@ impl Chooser {
         }
         let bytes = layout.size(partition).bytes;
         self.spare[node] = self.spare[node].map(|room| room.saturating_sub(bytes));
-        self.topics.add(layout.topic(partition), node);
+        self.topics.add(layout, partition, node);
         self.loads.add(node, self.loads.amounts(layout, partition));
         self.ranking.set(layout, node, self.loads.cost(node, self.size));
     }
 
     fn remove(&mut self, layout: &Layout<'_>, node: usize, partition: usize) {
-        self.topics.remove(layout.topic(partition), node);
+        self.topics.remove(layout, partition, node);
         self.loads.remove(node, self.loads.amounts(layout, partition));
         self.ranking.set(layout, node, self.loads.cost(node, self.size));
     }
@@ -255,7 +255,7 @@ pub(super) fn succeed_leaders(layout: &mut Layout<'_>, order: &Order) {
         return;
     }
     let mut topics = Topics::new(layout, Subject::Leaders);
-    orphans.iter().for_each(|one| topics.withdraw(layout.topic(*one), layout.replicas[*one][0]));
+    orphans.iter().for_each(|one| topics.remove(layout, *one, layout.replicas[*one][0]));
     for partition in orphans {
         let (topic, replicas) = (layout.topic(partition), &layout.replicas[partition]);
         let key = |position: &usize| {
@@ -263,7 +263,7 @@ pub(super) fn succeed_leaders(layout: &mut Layout<'_>, order: &Order) {
             (!layout.nodes[node].is_available, topics.excess_after(topic, node).max(0))
         };
         let position = (0..replicas.len()).min_by_key(key).expect("it has a replica");
-        topics.add(topic, replicas[position]);
+        topics.add(layout, partition, replicas[position]);
         layout.replicas[partition].swap(0, position);
     }
 }

@@ -110,7 +110,8 @@ pub(super) fn even_out(
     };
     for _ in 0..TURNS {
         spreader.even_sizes(order, thresholds);
-        if !thresholds.load.is_some_and(|bands| spreader.even_load(order, bands)) {
+        let evens_load = |bands| spreader.even_load(order, bands, thresholds.may_gather);
+        if !thresholds.load.is_some_and(evens_load) {
             break;
         }
     }
@@ -134,7 +135,8 @@ impl Spreader<'_, '_> {
             let [begin, end] =
                 self.tolerances(measure, threshold).map(|it| Sweep::new(measure, it));
             // The leaders' bytes only stand in for a load that is not known.
-            let may_gather = measure == Measure::Bytes
+            let may_gather = thresholds.may_gather
+                && measure == Measure::Bytes
                 && (self.subject == Subject::Replicas || !self.loads.has_load());
             let loose = |tolerance: i128| {
                 may_gather
@@ -198,7 +200,7 @@ impl Spreader<'_, '_> {
     }
 
     /// Returns whether anything has moved.
-    fn even_load(&mut self, order: &Order, [begin, end]: [Band; 2]) -> bool {
+    fn even_load(&mut self, order: &Order, [begin, end]: [Band; 2], may_gather: bool) -> bool {
         let (mean, part) =
             (self.loads.mean(Measure::Load), |percent| self.loads.part(Measure::Load, percent));
         let sweeps = |band: Band, floor: u64| {
@@ -213,7 +215,7 @@ impl Spreader<'_, '_> {
             return false;
         }
         let order = self.worth_moving(order);
-        if !self.has_move(&order, begin) && !self.has_move(&order, demand.loose()) {
+        if !(self.has_move(&order, begin) || may_gather && self.has_move(&order, demand.loose())) {
             return false;
         }
         for (crosses_mean, evens_sizes) in [(true, true), (true, false), (false, true)] {
@@ -222,7 +224,9 @@ impl Spreader<'_, '_> {
             }
         }
         self.repeat(&order, &[end], REPEATS);
-        self.gather(&order, last_resort);
+        if may_gather {
+            self.gather(&order, last_resort);
+        }
         true
     }
 
@@ -342,7 +346,7 @@ impl Spreader<'_, '_> {
                 && (!sweep.spreads_topic
                     || self.topics.count(topic, to) + 1 < self.topics.count(topic, from))
                 && self.is_better(from, to, amounts, sweep)
-                && self.topics.gathering(topic, from, to) <= sweep.slack
+                && self.topics.gathering(layout, partition, [from, to]) <= sweep.slack
         };
         if self.subject == Subject::Leaders {
             return replicas.iter().copied().map(ranked).filter(fits).min().map(|(_, to)| to);
@@ -431,12 +435,11 @@ impl Spreader<'_, '_> {
         self.layout.explain(partition, cause);
         self.loads.remove(from, amounts);
         self.loads.add(to, amounts);
-        let topic = self.layout.topic(partition);
-        if self.topics.gathering(topic, from, to) > 0 {
+        if self.topics.gathering(self.layout, partition, [from, to]) > 0 {
             self.layout.note_gathering(partition);
         }
-        self.topics.remove(topic, from);
-        self.topics.add(topic, to);
+        self.topics.remove(self.layout, partition, from);
+        self.topics.add(self.layout, partition, to);
         [from, to].into_iter().for_each(|node| self.levels[node] = self.loads.get(node, measure));
         // A new leader is one of the replicas, so its choice needs no ranking. No move takes its
         // source below the least load, so that stays a lower bound.

@@ -123,7 +123,7 @@ fn evacuation_has_the_known_result() {
         ("a dead broker", "!..", "21 31", "23 32"),
         ("the same rack", "abba", "21 4 4", "24 4 4"),
         ("its rack is gone", "abb", "21", "23"),
-        ("by size", "....", "1:1 2:9 3:1 3:1 4:9 4:9 4:9", "3 2 3 3 4 4 4"),
+        ("by size", "....", "1:1 2:9 3:1 3:1 4:1 4:1 4:9", "3 2 3 3 4 4 4"),
         ("the topic's spread comes first", "...", "1:1 2:9 3:1 3:1", "2 2 3 3"),
         ("an unregistered replica goes too", "....", "219", "234"),
         ("a pinned partition stays", "..", "1* 1", "1 2"),

@@ -53,6 +53,8 @@ pub(crate) struct Thresholds {
     pub(crate) load: Option<[Band; 2]>,
     pub(crate) bytes: Option<Threshold>,
     pub(crate) count: Option<Threshold>,
+    /// Whether the topics' spread yields to load and bytes, where nothing else evens them out.
+    pub(crate) may_gather: bool,
 }
 
 impl Thresholds {
@@ -61,5 +63,6 @@ impl Thresholds {
         load: Some([Band::BEGIN, Band::END]),
         bytes: Some(Threshold { begin: 10, end: 2, floor: NOISE_BYTES }),
         count: Some(Threshold { begin: 10, end: 2, floor: 1 }),
+        may_gather: true,
     };
 }

@@ -32,7 +32,7 @@ pub(super) struct Topics {
     weights: Vec<u64>,
     /// The weight of all brokers that share the topics.
     divisor: u64,
-    is_piecemeal: bool,
+    subject: Subject,
 }
 
 impl Topics {
@@ -61,7 +61,7 @@ impl Topics {
         };
         let all = layout.topics.iter().map(topic).collect();
         let (weights, sharers) = weights(layout, subject);
-        Topics { all, weights, divisor: sharers.max(1) * MEAN, is_piecemeal: layout.is_piecemeal }
+        Topics { all, weights, divisor: sharers.max(1) * MEAN, subject }
     }
 
     /// Notes that a partition of a topic will have another number of replicas.
@@ -86,26 +86,32 @@ impl Topics {
     }
 
     /// How far a move takes its target beyond the even share, and beyond the source's excess.
-    pub(super) fn gathering(&self, topic: usize, from: usize, to: usize) -> i64 {
+    pub(super) fn gathering(&self, layout: &Layout<'_>, partition: usize, ends: [usize; 2]) -> i64 {
+        let (topic, [from, to]) = (layout.topic(partition), ends);
         match self.excess_after(topic, to) {
             ..=0 => 0,
+            _ if self.may_keep(layout, partition, to) => 0,
             excess => (excess - self.excess(topic, from).max(0)).max(0),
         }
     }
 
-    pub(super) fn add(&mut self, topic: usize, node: usize) {
-        self.holder_mut(topic, node).now += 1;
+    pub(super) fn add(&mut self, layout: &Layout<'_>, partition: usize, node: usize) {
+        let returns = self.may_keep(layout, partition, node);
+        let holder = self.holder_mut(layout.topic(partition), node);
+        holder.now += 1;
+        holder.leaving = holder.leaving.saturating_sub(returns.into());
     }
 
-    pub(super) fn remove(&mut self, topic: usize, node: usize) {
-        self.withdraw(topic, node);
-        self.holder_mut(topic, node).leaving += u32::from(self.is_piecemeal);
-    }
-
-    /// Removes one that only the plan had put there.
-    pub(super) fn withdraw(&mut self, topic: usize, node: usize) {
-        let holder = self.holder_mut(topic, node);
+    pub(super) fn remove(&mut self, layout: &Layout<'_>, partition: usize, node: usize) {
+        let leaves = self.may_keep(layout, partition, node);
+        let holder = self.holder_mut(layout.topic(partition), node);
         holder.now = holder.now.saturating_sub(1);
+        holder.leaving += u32::from(leaves);
+    }
+
+    /// Whether a broker has a partition until a move that may come late, or never.
+    fn may_keep(&self, layout: &Layout<'_>, partition: usize, node: usize) -> bool {
+        layout.is_piecemeal && self.subject.of(layout.initial(partition)).contains(&node)
     }
 
     fn share(&self, topic: usize, node: usize) -> i64 {

@@ -101,7 +101,8 @@ impl Leaders {
             (*warm.max(idle) >= PERSISTENT).then_some(*id)
         };
         let focus = Vec::from_iter(self.streaks.iter().filter_map(stays));
-        let thresholds = Thresholds { load: Some([Band::END; 2]), bytes: None, count: None };
+        let thresholds =
+            Thresholds { load: Some([Band::END; 2]), bytes: None, count: None, may_gather: true };
         let wishes = wishes(cx, survey, thresholds, &focus);
         self.lines.clear();
         let is_gross = |[busy, _, idle]: &[u64; 3]| *busy.max(idle) >= PERSISTENT;
@@ -145,6 +146,8 @@ pub(super) fn wishes(
 ) -> Vec<Wish> {
     let resting = cx.flights.resting(cx.round, false);
     survey.open(|it| it.is_free && it.is_led_by_preferred && !it.is_hot, &resting);
+    let may_gather = thresholds.may_gather && survey.may_gather(&resting);
+    let thresholds = Thresholds { may_gather, ..thresholds };
     let is_available = |seen: &Seen| counts(seen) && seen.is_steady() && seen.is_current;
     let brokers = cx.brokers(survey, Reason::Load, is_available);
     let mut staged =

@@ -1,7 +1,7 @@
 //! Moves replicas for racks, load, bytes and counts. A plan is whole, so that it copies little, and
 //! its moves begin as the limits allow.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::flights::{Flights, is_moving};
 use super::launch::{Launcher, Obstacle, Wish, substituted};
@@ -14,7 +14,7 @@ use crate::autopilot::history::{Line, Stance};
 use crate::autopilot::space::BALANCE_LIMIT;
 use crate::balance::stage::{self, Shares, Stage, Staged};
 use crate::balance::thresholds::{Band, NOISE_LOAD, Threshold, Thresholds};
-use crate::balance::{Broker, Cause, Move};
+use crate::balance::{Broker, Cause, Move, Partition};
 use crate::metadata::image::Reason;
 use crate::metadata::record::BrokerId;
 
@@ -29,9 +29,10 @@ const FLOOR: (u64, u64, u64) = (1000, 4 << 20, 1 << 30);
 
 const COUNT: Threshold = Threshold { begin: 15, end: 4, floor: 3 };
 
-/// A new controller has noisier figures than its predecessor, which would allow moves for counts
-/// that the load has forbidden so far. So in a cluster that has not changed, these begin later.
-const FIRST_COUNT: Threshold = Threshold { begin: 30, ..COUNT };
+/// A new controller has noisier figures than its predecessor, which allow a few moves that the load
+/// has forbidden so far. So until it has seen a day or a change, a plan must alter a broker's bytes
+/// or replicas by this percentage of the mean.
+const WORTHWHILE: f64 = 15.0;
 
 /// Until a whole day has been seen, a wave cannot be told from a lasting load. So only a gross
 /// imbalance begins moves for load, only if leaderships cannot correct it, and only in a cluster
@@ -143,11 +144,14 @@ impl Replicas {
 
     fn plan(&mut self, cx: &mut Launcher<'_>, survey: &mut Survey, leaders_are_exhausted: bool) {
         let round = cx.round;
-        survey.open(|it| it.is_free && !it.is_hot, &cx.flights.resting(round, true));
+        let resting = cx.flights.resting(round, true);
+        survey.open(|it| it.is_free && !it.is_hot, &resting);
         let mut brokers = cx.brokers(survey, Reason::Bytes, Seen::is_candidate);
         let emptied = Flights::emptied(round);
         brokers.iter_mut().for_each(|one| one.is_available &= !emptied.contains(&one.id));
-        let stage = Stage::Replicas(self.thresholds(cx, &brokers, leaders_are_exhausted));
+        let may_gather = survey.may_gather(&resting);
+        let stage =
+            Stage::Replicas(self.thresholds(cx, &brokers, leaders_are_exhausted, may_gather));
         let mut staged = if cx.day.is_complete() {
             let mut partitions = survey.partitions.clone();
             cx.day.average(&mut brokers, &mut partitions);
@@ -160,6 +164,10 @@ impl Replicas {
             one.replicas.iter().any(|id| !survey.partitions[one.partition].replicas.contains(id))
         };
         staged.moves.retain(copies);
+        let is_sure = cx.day.is_complete() || self.has_changed || self.is_unfinished;
+        if !is_sure && !is_worthwhile(survey, &staged.moves, brokers.len()) {
+            staged.moves.retain(|one| one.cause <= Cause::Racks);
+        }
         staged.moves.sort_by_key(|one| one.cause);
         let mut wishes = Vec::from_iter(staged.moves.iter().map(|it| wish(survey, &staged, it)));
         self.lines.clear();
@@ -167,7 +175,8 @@ impl Replicas {
             self.is_unfinished = false;
             self.lines.extend(refusal(cx, &brokers, &staged));
             if is_quiet(cx.watch) {
-                let thresholds = Thresholds { load: None, bytes: None, count: Some(COUNT) };
+                let thresholds =
+                    Thresholds { load: None, bytes: None, count: Some(COUNT), may_gather: false };
                 wishes = leaders::wishes(cx, survey, thresholds, &[]);
             }
         }
@@ -191,6 +200,7 @@ impl Replicas {
         cx: &Launcher<'_>,
         brokers: &[Broker],
         leaders_are_exhausted: bool,
+        may_gather: bool,
     ) -> Thresholds {
         let goes_on = |cause| self.is_unfinished && self.planned.1.contains(&cause);
         let resumed = |cause, it: Threshold| Threshold {
@@ -206,8 +216,7 @@ impl Replicas {
             false => ((is_gross || goes_on(Cause::Load)).then_some(GROSS), 20, 5),
         };
         let bytes = Some(resumed(Cause::Bytes, Threshold { begin, end, floor }));
-        let count = if cx.day.is_complete() || self.has_changed { COUNT } else { FIRST_COUNT };
-        Thresholds { load, bytes, count: Some(resumed(Cause::Count, count)) }
+        Thresholds { load, bytes, count: Some(resumed(Cause::Count, COUNT)), may_gather }
     }
 
     /// Begins what it can. A move is dropped if its partition has changed, or its target is full.
@@ -235,6 +244,23 @@ impl Replicas {
             cx.begin(wish) == Err(Obstacle::Busy)
         });
     }
+}
+
+fn is_worthwhile(survey: &Survey, moves: &[Move], brokers: usize) -> bool {
+    let weights: [fn(&Partition) -> f64; 2] = [|it| it.bytes as f64, |_| 1.0];
+    weights.into_iter().any(|weight| {
+        let mut changes: BTreeMap<BrokerId, f64> = BTreeMap::new();
+        for one in moves {
+            let partition = &survey.partitions[one.partition];
+            for (ids, sign) in [(&partition.replicas, -1.0), (&one.replicas, 1.0)] {
+                ids.iter()
+                    .for_each(|id| *changes.entry(*id).or_default() += sign * weight(partition));
+            }
+        }
+        let sum: f64 =
+            survey.partitions.iter().map(|it| weight(it) * it.replicas.len() as f64).sum();
+        changes.values().any(|change| change.abs() * 100.0 > WORTHWHILE * sum / brokers as f64)
+    })
 }
 
 fn is_quiet(watch: &Watch) -> bool {

@@ -158,6 +158,11 @@ impl Survey {
         (self.traits[position].is_free, self.traits[position].may_relieve) = (false, false);
     }
 
+    /// Whether a plan may gather a topic. If many partitions rest, it waits for those instead.
+    pub(super) fn may_gather(&self, resting: &[TopicPartition]) -> bool {
+        resting.len() * 20 <= self.ids.len()
+    }
+
     /// Lets the next plan change only the partitions that pass a test, and do not rest.
     pub(super) fn open(&mut self, test: impl Fn(Traits) -> bool, resting: &[TopicPartition]) {
         for (partition, traits) in self.partitions.iter_mut().zip(&self.traits) {
