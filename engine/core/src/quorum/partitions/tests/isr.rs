@@ -64,12 +64,13 @@ fn a_leader_changes_its_isr() {
         let response = cluster.decide(|draft| alter_isr(draft, ONE, &change(request)));
         cluster.expect(before, after, &case);
         let state = cluster.show(0);
+        let is_released = has(words, "tiered") && has(before, "recovering");
         let committed = CommittedIsr {
             leader: ONE,
             leader_epoch: change(&state).leader_epoch,
             partition_epoch: i32::from(!after.is_empty()),
             isr: list(&state, "isr"),
-            recovery: recovery(&state),
+            recovery: if is_released { LeaderRecovery::Released } else { recovery(&state) },
         };
         let wanted = if has(&state, "leader=1") { Ok(committed) } else { Err(NewLeaderElected) };
         assert_eq!(response, wanted, "{case}");

@@ -8,7 +8,8 @@ use crate::io::effect::Quarantine::{Conclude, Dropped, Release, Replica, Skipped
 use crate::io::event::Failure;
 use crate::io::peer::PeerError;
 use crate::metadata::Record;
-use crate::metadata::record::{BrokerId, ConfigResource, LeaderRecovery};
+use crate::metadata::record::{BrokerId, ConfigResource, LeaderRecovery, Value};
+use crate::metadata::registration::Registration;
 use crate::placement::offline_id;
 use crate::record::retain::put_empty;
 use crate::record::{BatchBuilder, BatchHeader, Codec, NewRecord};
@@ -66,6 +67,27 @@ fn a_rebuild_replaces_the_old_log_only_after_a_clean_election() {
         let [Replica(_, old), Conclude(_, new)] = changes else { panic!("{changes:?}") };
         assert_eq!(old.is_replaced_by(new), survivors == 4, "{changes:?}");
     }
+}
+
+#[test]
+fn beside_an_earlier_release_a_tiered_isr_of_one_may_follow_an_unclean_election() {
+    let mut pair = Pair::offline_at(Some(Offset(2)), 3, LeaderRecovery::Recovered, true);
+    let record = Registration::default().record(&pair.image, 99, BrokerId(9), [9; 16], &[]);
+    let Some(Record::Other(record)) = record else { panic!("no registration") };
+    let feature = Value::Struct(vec![
+        ("name", Value::Text("kraft.version".to_owned())),
+        ("min_supported_version", Value::Int(0)),
+        ("max_supported_version", Value::Int(1)),
+    ]);
+    let mut fields = record.fields().clone();
+    let features = fields.iter_mut().find(|(name, _)| *name == "features").expect("the field");
+    features.1 = Value::List(vec![feature]);
+    pair.publish(&[Record::of_type("register_broker", fields)]);
+    pair.produce(0, 3, 10);
+    pair.rejoin();
+    let changes = &pair.world.quarantine[..];
+    let [Replica(_, old), Conclude(_, new)] = changes else { panic!("{changes:?}") };
+    assert!(!old.is_replaced_by(new), "{changes:?}");
 }
 
 #[test]

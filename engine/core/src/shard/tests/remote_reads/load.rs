@@ -58,11 +58,13 @@ fn readers_share_downloads_and_memory_without_thrashing_or_starving() {
 }
 
 #[test]
-fn a_sequential_reader_needs_about_one_request_for_each_object() {
-    let (batches, mut tiered) = (4_096, Tiered::new(1, 4_096));
-    let objects = tiered.store.objects.len();
-    consume(&mut tiered, &[(0, 0)], batches);
-    assert!(tiered.requests <= objects + 8, "{} requests for {objects}", tiered.requests);
+fn a_sequential_reader_comes_to_need_one_request_for_each_object() {
+    let [fewer, more] = [8, 15].map(|objects| {
+        let mut tiered = Tiered::new(1, objects * OBJECT);
+        consume(&mut tiered, &[(0, 0)], objects * OBJECT);
+        tiered.requests
+    });
+    assert!(more <= fewer + 7, "{fewer} and {more} requests");
 }
 
 #[test]
