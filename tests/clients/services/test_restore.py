@@ -529,6 +529,13 @@ def test_open_ends(site):
     consumer.close()
     counts = work(new, "jobs", "-n", "1", "--exec", "echo $RECORD_OFFSET $RECORD_DELIVERY_COUNT")
     expect(counts, ["1 2"], "the released job and its delivery count")
+    # The new leaders continue backups that end within transactions.
+    again = site.node("ends-again", own)
+    await_backup(new, again)
+    before = {topic: records(new, topic) for topic in TOPICS}
+    new.kill()
+    again.cli(*RESTORE)
+    expect({topic: records(again, topic) for topic in TOPICS}, before, "the second restore")
 
 
 @pytest.mark.soak

@@ -419,7 +419,7 @@ def test_a_verification_fails_without_a_backup(site):
     nodes = site.new_cluster("uneven", own, is_secured=False)
     create(nodes[0], "plain", partitions=6)
     nodes[2].kill()
-    nodes[2].configure(own | {"remote.log.backup.interval.ms": None})
+    nodes[2].change({"remote.log.backup.interval.ms": None})
     nodes[2].start()
 
     def unsaved():
