@@ -1,16 +1,19 @@
 //! A partition's remote manifest: the only object of a partition that changes.
 
-pub(crate) mod codec;
+pub(crate) mod changes;
+mod codec;
+pub(crate) mod expiry;
 mod log;
+mod record;
 
 use std::fmt;
 use std::ops::Range;
 
 use corelog_base::id::{LeaderEpoch, Offset, Timestamp};
 
+use self::changes::History;
 pub(crate) use self::codec::{get_object, put_object};
 pub use self::log::Located;
-use crate::history::History;
 
 /// The objects of one partition, and who may add to them.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -394,7 +394,7 @@ impl Leader {
             }
             None => {
                 self.abandon_uploads();
-                self.uploader = Some(Box::new(Uploader::replacing(v)));
+                self.uploader = Some(Box::new(Uploader::replacing(revision::generation(v), v)));
                 v.wake_in(0);
                 return Ok(());
             }

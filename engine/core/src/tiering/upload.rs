@@ -15,10 +15,10 @@ use crate::remote::object::{Built, EndState, Settings};
 use crate::remote::store::{Operation, PutMode};
 use crate::tiering::local::{SpanReader, unreadable};
 use crate::tiering::objects::read_state;
+use crate::tiering::policy;
 use crate::tiering::pool::{Charge, Receiver};
 use crate::tiering::schedule::Plan;
 use crate::tiering::visit::{Halt, Step, Visit, failure};
-use crate::tiering::{policy, revision};
 
 /// Bytes of one read and one job. A commit or a producer's job may wait behind either.
 const SPAN_BYTES: u32 = 512 << 10;
@@ -113,9 +113,8 @@ impl Uploader {
     }
 
     /// Copies the whole log.
-    pub(super) fn replacing(v: &Visit<'_, '_>) -> Uploader {
+    pub(super) fn replacing(generation: Generation, v: &Visit<'_, '_>) -> Uploader {
         let (empty, target) = (RemoteLog::starting_at(v.local_start()), policy::stable(v.log()));
-        let generation = revision::generation(v);
         Uploader {
             is_replacement: true,
             generation,

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use corelog_base::id::{PartitionIndex, TopicId};
+use corelog_base::id::{LeaderEpoch, Offset, PartitionIndex, Timestamp, TopicId};
 use proptest::prelude::proptest;
 
 use super::*;
-use crate::manifest::{Claim, RemoteLog, RemoteManifest};
+use crate::manifest::{Claim, Name, ObjectRef, PageRef, Purpose, RemoteLog, RemoteManifest};
 use crate::{Malformed, page};
 
 const PARTITION: TopicPartition =

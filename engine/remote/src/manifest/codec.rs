@@ -1,12 +1,15 @@
 //! The bytes of a manifest.
 
+mod changes;
+
 use bytes::{BufMut, Bytes, BytesMut};
 use corelog_base::id::{LeaderEpoch, Offset, Timestamp, TopicPartition};
 use corelog_base::little_endian::{Fields, put_list, put_string};
 
+use self::changes::{get_history, put_history};
+use super::changes::Change;
 use super::{Claim, Name, ObjectRef, PageRef, Purpose, RemoteLog, RemoteManifest};
 use crate::frame::{Format, Malformed, flag, text};
-use crate::history::{Change, get_history, put_history};
 
 const FORMAT: Format = Format(b"CLRM", "remote manifests");
 
@@ -103,24 +106,24 @@ fn get_log(f: &mut Fields<'_>, version: u8) -> Option<(RemoteLog, Offset)> {
     log.is_valid().then_some((log, reach))
 }
 
-pub(crate) fn put_purpose(out: &mut BytesMut, purpose: Purpose) {
+fn put_purpose(out: &mut BytesMut, purpose: Purpose) {
     out.put_u8(u8::from(purpose == Purpose::Backup));
 }
 
-pub(crate) fn get_purpose(f: &mut Fields<'_>) -> Option<Purpose> {
+fn get_purpose(f: &mut Fields<'_>) -> Option<Purpose> {
     Some(if flag(f)? { Purpose::Backup } else { Purpose::Tiered })
 }
 
-pub(crate) fn put_epoch(out: &mut BytesMut, (epoch, first): &(LeaderEpoch, Offset)) {
+fn put_epoch(out: &mut BytesMut, (epoch, first): &(LeaderEpoch, Offset)) {
     out.put_i32_le(epoch.0);
     out.put_i64_le(first.0);
 }
 
-pub(crate) fn get_epoch(f: &mut Fields<'_>) -> Option<(LeaderEpoch, Offset)> {
+fn get_epoch(f: &mut Fields<'_>) -> Option<(LeaderEpoch, Offset)> {
     Some((LeaderEpoch(f.i32()?), Offset(f.i64()?)))
 }
 
-pub(crate) fn put_page(out: &mut BytesMut, page: &PageRef) {
+fn put_page(out: &mut BytesMut, page: &PageRef) {
     put_name(out, page.name);
     out.put_i64_le(page.end.0);
     out.put_u32_le(page.objects);
@@ -128,7 +131,7 @@ pub(crate) fn put_page(out: &mut BytesMut, page: &PageRef) {
     out.put_i64_le(page.max_timestamp.0);
 }
 
-pub(crate) fn get_page(f: &mut Fields<'_>) -> Option<PageRef> {
+fn get_page(f: &mut Fields<'_>) -> Option<PageRef> {
     Some(PageRef {
         name: get_name(f)?,
         end: Offset(f.i64()?),
@@ -138,13 +141,13 @@ pub(crate) fn get_page(f: &mut Fields<'_>) -> Option<PageRef> {
     })
 }
 
-pub(crate) fn put_name(out: &mut BytesMut, name: Name) {
+fn put_name(out: &mut BytesMut, name: Name) {
     out.put_i64_le(name.base.0);
     out.put_i32_le(name.epoch.0);
     out.put_u64_le(name.nonce);
 }
 
-pub(crate) fn get_name(f: &mut Fields<'_>) -> Option<Name> {
+fn get_name(f: &mut Fields<'_>) -> Option<Name> {
     let base = Offset(f.i64().filter(|base| *base >= 0)?);
     Some(Name { base, epoch: LeaderEpoch(f.i32()?), nonce: f.u64()? })
 }

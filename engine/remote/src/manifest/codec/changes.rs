@@ -4,18 +4,20 @@ use bytes::{BufMut, Bytes, BytesMut};
 use corelog_base::id::{LeaderEpoch, Offset, Timestamp};
 use corelog_base::little_endian::{Fields, put_list};
 
-use super::{Change, Generation, History, HistoryPage, Item, Kind, Retired, State};
-use crate::frame::{Format, Malformed, flag};
-use crate::manifest::Name;
-use crate::manifest::codec::{
+use super::{
     get_epoch, get_name, get_object, get_page, get_purpose, put_epoch, put_name, put_object,
     put_page, put_purpose,
+};
+use crate::frame::{Format, Malformed, flag};
+use crate::manifest::Name;
+use crate::manifest::changes::{
+    Change, Generation, History, HistoryPage, Item, Kind, Retired, State,
 };
 
 const FORMAT: Format = Format(b"CLRH", "remote history pages");
 
 impl HistoryPage {
-    pub(super) fn encode(name: Name, changes: &[Change]) -> Bytes {
+    pub(crate) fn encode(name: Name, changes: &[Change]) -> Bytes {
         FORMAT.encode(&name.binding(), |out| put_list(out, changes, put_change))
     }
 
@@ -29,7 +31,7 @@ impl HistoryPage {
     }
 }
 
-pub(crate) fn put_history(out: &mut BytesMut, history: &History) {
+pub(super) fn put_history(out: &mut BytesMut, history: &History) {
     let Generation { number, began, epoch, reach, cleaned } = history.generation;
     out.put_u64_le(number);
     out.put_i32_le(epoch.0);
@@ -49,7 +51,7 @@ pub(crate) fn put_history(out: &mut BytesMut, history: &History) {
     put_list(out, &history.changes, put_change);
 }
 
-pub(crate) fn get_history(f: &mut Fields<'_>) -> Option<History> {
+pub(super) fn get_history(f: &mut Fields<'_>) -> Option<History> {
     Some(History {
         is_old_format: false,
         generation: Generation {

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use corelog_base::id::{Offset, Timestamp};
 
-use super::{Change, History, HistoryPage, at_base, hull};
+use super::changes::{Change, History, HistoryPage, at_base, hull};
 
 /// Changes expire in batches. So many of them take place within one keep time.
 const BATCHES: u64 = 16;
