@@ -196,7 +196,8 @@ proptest! {
             if step < 0 {
                 list.push(entry(log.end.0));
                 log.push(entry(log.end.0), &[(LeaderEpoch(log.end.0 as i32 / 30), log.end)]);
-                pages.extend(log.spill(3, EPOCH, || 0).into_iter().map(|(page, all)| (page.name, all)));
+                let spilled = log.spill(3, EPOCH, || 0);
+                pages.extend(spilled.into_iter().map(|(page, all)| (page.name, all)));
             } else {
                 let start = log.start.plus(step);
                 let trimmed = log.trim(start, &[]);

@@ -60,6 +60,7 @@ pub(super) fn draw_limits(pace_ms: u64, has_backups: bool, rng: &mut Rng) -> Rem
         object_bytes: rng.pick(&[400, 2_000, 100_000]),
         interval_bytes: rng.pick(&[1, 500, 10_000]),
         page_entries: rng.pick(&[2, 3, 16]),
+        listed_keys: rng.pick(&[10, 1_000, 1_000]),
         task_interval_ms: pace_ms * rng.pick(&[1, 3]),
         backup_interval_ms: has_backups.then_some(4 * pace_ms),
         sweep_interval_ms: 30 * pace_ms,

@@ -28,6 +28,8 @@ pub struct RemoteLimits {
     pub interval_bytes: u32,
     /// Objects that a page lists.
     pub page_entries: usize,
+    /// Keys of one listing; at most 1,000, which one deletion takes.
+    pub listed_keys: usize,
     /// `remote.log.manager.task.interval.ms`.
     pub task_interval_ms: u64,
     /// `remote.log.backup.interval.ms`.
@@ -65,6 +67,7 @@ impl RemoteLimits {
             object_bytes: 8 << 20,
             interval_bytes: 256 << 10,
             page_entries: 256,
+            listed_keys: 1_000,
             task_interval_ms: 30_000,
             backup_interval_ms: None,
             backup_keep_ms: DEFAULT_KEEP_MS,

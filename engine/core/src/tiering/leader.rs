@@ -198,7 +198,7 @@ impl Leader {
                 if !new.history.is_old_format && !new.history.is_empty() {
                     return Ok(true);
                 } else if layout(&old.history) != layout(&new.history) {
-                    self.sweeper.request(EVERYTHING);
+                    self.sweeper.on_replaced(&old.log.pages);
                 } else if old.log.start < new.log.start {
                     self.sweeper.request(Offset::ZERO..new.log.start);
                 }

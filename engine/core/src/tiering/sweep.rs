@@ -8,7 +8,7 @@
 //! a history, the first pass after a claim, the *survey*, retires what it finds. And an orphan of a
 //! tiered log stays until it expires, or the manifest has its records.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use crate::id::{Instant, LeaderEpoch, Offset};
@@ -19,7 +19,7 @@ use crate::remote::manifest::{Name, ObjectRef, PageRef, Purpose, RemoteManifest}
 use crate::remote::store::Operation;
 use crate::tiering::objects::{PageReader, read_changes};
 use crate::tiering::pool::Receiver;
-use crate::tiering::visit::{Halt, LISTED, Step, Visit, failure};
+use crate::tiering::visit::{Halt, Step, Visit, failure};
 
 pub(super) const EVERYTHING: Range<Offset> = Offset::ZERO..Offset(i64::MAX);
 
@@ -65,6 +65,8 @@ pub(super) struct Sweeper {
     /// What the survey has found, with its bytes. It goes on once the manifest lists them.
     strays: Option<(Vec<Item>, u64)>,
     is_purging: bool,
+    /// The pages of a generation that has been replaced without a history.
+    replaced: BTreeSet<Name>,
 }
 
 fn widen(known: &mut Option<Range<Offset>>, bases: Range<Offset>) {
@@ -102,6 +104,12 @@ impl Sweeper {
         if !bases.is_empty() {
             widen(&mut self.wanted, bases);
         }
+    }
+
+    /// A generation with these pages is gone.
+    pub(super) fn on_replaced(&mut self, pages: &[PageRef]) {
+        self.replaced = pages.iter().map(|page| page.name).collect();
+        self.request(EVERYTHING);
     }
 
     /// Begins again, with a manifest that may be another than this leader has written.
@@ -199,9 +207,12 @@ impl Sweeper {
         let found = found.filter(|(item, _)| {
             item.name.epoch <= manifest.claim.epoch
                 && !is_pending(item.name)
-                && (!is_careful || is_redundant(*item, manifest, &mut self.unreached))
+                && (!is_careful
+                    || self.replaced.contains(&item.name)
+                    || is_redundant(*item, manifest, &mut self.unreached))
         });
-        let (items, last) = (found.collect(), listed.get(LISTED - 1).map(|(key, _)| key.clone()));
+        let items = found.collect();
+        let last = listed.get(v.limits().listed_keys - 1).map(|(key, _)| key.clone());
         let mut suspects = Suspects { items, are_strays, last, ..Suspects::default() };
         suspects.spare_manifest(manifest);
         Ok(suspects)

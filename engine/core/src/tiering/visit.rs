@@ -17,9 +17,6 @@ use crate::storage::LogSlot;
 use crate::tiering::policy::Policy;
 use crate::tiering::pool::{Awaited, Charge, Pool, Receiver};
 
-/// Keys of one listing.
-pub(super) const LISTED: usize = if cfg!(test) { 4 } else { 1_000 };
-
 /// Milliseconds between two looks at a log that is about to change.
 pub(super) const POLL_MS: u64 = 100;
 
@@ -158,14 +155,15 @@ impl Visit<'_, '_> {
         }
     }
 
-    /// Lists up to [`LISTED`] of the partition's keys.
+    /// Lists some of the partition's keys. A listing with fewer than `listed_keys` is the last.
     pub(super) fn list(
         &mut self,
         receiver: &mut Receiver,
         after: &str,
     ) -> Step<Vec<(String, u64)>> {
         let (folder, after) = (keys::folder(self.partition), Some(after.to_owned()));
-        let list = || Operation::List { folder: folder.clone(), after, limit: LISTED };
+        let limit = self.limits().listed_keys;
+        let list = || Operation::List { folder: folder.clone(), after, limit };
         match self.request(receiver, list)? {
             Ok(Response::Objects(objects)) => Ok(objects),
             other => Err(failure(&folder, other)),

@@ -46,8 +46,8 @@ impl RemoteLog {
         self.pages.iter().map(|one| u64::from(one.objects)).sum::<u64>() + self.objects.len() as u64
     }
 
-    /// The bytes in the store. The objects of pages count with the mean length of the others' indexes
-    /// and producer states, since only their batches are summed up.
+    /// The bytes in the store. A page sums up only batches, so its objects count with the mean
+    /// length of the other objects' indexes and producer states.
     #[must_use]
     pub fn stored_bytes(&self) -> u64 {
         let inline: u64 = self.objects.iter().map(|one| u64::from(one.bytes)).sum();

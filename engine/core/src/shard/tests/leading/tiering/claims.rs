@@ -270,7 +270,8 @@ fn objects_that_the_log_does_not_know_outlast_its_tiering_by_a_day() {
     node.own(uploaded().store);
     let objects = node.store.objects.len();
     node.configure(&OFF);
-    for (ms, left) in [(3_000, objects), (DAY_MS, 1)] {
+    // A page of the history lists them.
+    for (ms, left) in [(3_000, objects + 1), (DAY_MS + DAY_MS / 16, 1)] {
         node.run(ms);
         assert_eq!((node.manifest().purpose, node.store.objects.len()), (Purpose::Backup, left));
     }

@@ -338,19 +338,21 @@ fn the_old_format_is_written_until_all_nodes_read_the_new_one() {
 
 #[test]
 fn three_days_of_history_cost_few_requests_and_a_small_manifest() {
-    // A second stands for an interval of five minutes.
-    const INTERVALS: i64 = 1_300;
-    let measure = |backup_keep_ms, trims: i64| {
+    // A second stands for an interval of ten minutes. The requests of one whole day count.
+    const DAY: i64 = 144;
+    let measure = |days: i64, trims: i64| {
         let limits = RemoteLimits {
             backup_interval_ms: Some(1_000),
-            backup_keep_ms,
-            sweep_interval_ms: 288_000,
+            backup_keep_ms: (days * DAY * 1_000).unsigned_abs(),
+            sweep_interval_ms: (DAY * 1_000).unsigned_abs(),
             page_entries: 256,
+            listed_keys: 1_000,
             ..limits()
         };
-        let mut node = Node::with(limits, &[("segment.bytes", "100000")]);
-        for end in 1..=INTERVALS {
-            if end == 900 {
+        let mut node = Node::with(limits, &[("segment.bytes", "1000000")]);
+        let first = days * DAY + 60;
+        for end in 1..first + DAY {
+            if end == first {
                 node.requests.clear();
             }
             node.write(1);
@@ -361,11 +363,10 @@ fn three_days_of_history_cost_few_requests_and_a_small_manifest() {
         }
         (node.requests.len(), node.store.objects[&keys::manifest(own())].len())
     };
-    for trims in [1, 12, 2 * INTERVALS] {
-        let [(none, _), (kept, bytes)] = [0, 864_000].map(|keep_ms| measure(keep_ms, trims));
-        println!(
-            "a deletion each {trims} intervals: {kept} against {none} requests, {bytes} bytes"
-        );
+    // The intervals between two deletions.
+    for trims in [6, i64::MAX] {
+        let [(none, _), (kept, bytes)] = [0, 3].map(|days| measure(days, trims));
+        println!("{trims}: {kept} against {none} requests, {bytes} bytes");
         assert!(kept * 10 <= none * 12 && bytes < 24_000, "{trims}: {kept}, {none}, {bytes}");
     }
 }

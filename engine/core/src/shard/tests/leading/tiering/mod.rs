@@ -44,6 +44,7 @@ fn limits() -> RemoteLimits {
         object_bytes: 2_000,
         interval_bytes: 1_000,
         page_entries: 3,
+        listed_keys: 4,
         task_interval_ms: 1_000,
         sweep_interval_ms: DAY_MS,
         backup_keep_ms: 0,
