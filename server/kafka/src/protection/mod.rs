@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use corelog_config::broker::Config;
 use corelog_core::metadata::{Image, Topic, protection};
-use corelog_core::settings::cluster::{HISTORY_LEVEL, supports};
+use corelog_core::settings::cluster::{HISTORY_LEVEL, has_corelog_controllers, supports};
 
 use crate::broker::Broker;
 
@@ -23,11 +23,10 @@ use crate::broker::Broker;
 const ATTEMPTS: usize = 3;
 const WAIT_MS: u64 = 5_000;
 
-/// `_schemas`, if its schemas protect it. They do not under controllers that lack the config, since
-/// nobody could lift the protection there.
+/// `_schemas`, if its schemas protect it. They do not under Apache's controllers, which lack the
+/// config, so that nobody could ever lift the protection.
 pub(crate) fn guarded_schemas<'a>(config: &Config, image: &'a Image) -> Option<&'a Arc<Topic>> {
-    let can_lift = config.cluster.is_none()
-        || image.controllers().any(|controller| supports(&controller.features, HISTORY_LEVEL));
+    let can_lift = config.cluster.is_none() || has_corelog_controllers(image);
     protection::guarded_schemas(image).filter(|_| can_lift)
 }
 
