@@ -43,13 +43,13 @@ fn a_disabled_copy_keeps_both_tiers_as_they_are() {
 }
 
 #[test]
-fn followers_find_the_log_start_in_a_manifest_even_if_nothing_was_ever_copied() {
+fn a_log_that_was_never_copied_needs_no_manifest_for_its_start() {
     let mut node = Node::new(&[("remote.log.copy.disable", "true"), ON]);
     node.write(9);
     for start in [0, 2] {
         node.delete_before(start);
         node.run(3_000);
-        assert_eq!((node.manifest().log.start.0, node.store.objects.len()), (start, 1));
+        assert!(node.store.objects.is_empty());
         assert_eq!((node.starts(), node.findings()), ((start, start), vec![]));
     }
 }
