@@ -69,7 +69,7 @@ impl Recovered {
             doubtful.extend(self.image.topics().flat_map(|topic| topic.partitions_from(0)));
         }
         if self.report.rescanned == 0 {
-            // The previous start may have rescanned logs, which have then lost their earlier epochs.
+            // The previous start may have rescanned logs, which then lack their earlier epochs.
             let logs = self.shards.iter().flat_map(|shard| &shard.partitions);
             for sound in logs.filter(|one| one.log.epochs.at(one.log.log_start.plus(-1)).is_some())
             {

@@ -13,23 +13,23 @@ use crate::tiering::visit::{Halt, Step, Visit};
 /// Gives the log the higher of its own start and the store's. Stalls if neither tier has some later
 /// offsets, unless those were deleted on purpose.
 pub(super) fn learn(manifest: Option<&RemoteManifest>, v: &mut Visit<'_, '_>) -> Step<()> {
-    let tier = manifest.filter(|one| one.purpose == Purpose::Tiered).map(|one| &one.log);
-    if let Some(tier) = tier {
-        v.partitions.raise_start(v.slot, tier.start);
-        v.partitions.add_earlier_epochs(v.slot, tier);
-    }
+    let tier = manifest.filter(|one| one.purpose == Purpose::Tiered);
     let (log, local) = (v.log(), v.local_start());
-    let covered = tier.map_or(Offset::ZERO, |tier| tier.end).max(log.log_start());
-    // A replica may have missed the end of tiering. A rescanned one may never have had a tier.
+    let covered = tier.map_or(Offset::ZERO, |tier| tier.log.end).max(log.log_start());
+    // A replica may have missed the end of tiering. One that has lost its start may have deleted
+    // the records before the tier began.
     let is_deleted = v.policy.drops_history
         || manifest.is_some_and(|one| local <= one.log.dropped_until)
-        || (tier.is_none() && log.lacks_epochs());
-    if covered < local && !is_deleted {
-        return Err(Halt::Stall(Stall::Uncovered(covered..local)));
-    } else if covered < local {
+        || (log.lacks_epochs() && tier.is_none_or(|tier| local <= tier.history.generation.reach));
+    if covered < local && is_deleted {
         v.partitions.raise_start(v.slot, local);
+        return Ok(());
     }
-    Ok(())
+    if let Some(tier) = tier {
+        v.partitions.raise_start(v.slot, tier.log.start);
+        v.partitions.add_earlier_epochs(v.slot, &tier.log);
+    }
+    if covered < local { Err(Halt::Stall(Stall::Uncovered(covered..local))) } else { Ok(()) }
 }
 
 /// The store has objects from `base` on, but has lost their manifest, which precedes every upload.

@@ -232,6 +232,17 @@ fn a_rescanned_leader_takes_its_start_from_the_store() {
 }
 
 #[test]
+fn a_replica_without_a_start_that_was_ahead_when_tiering_began_keeps_its_local_start() {
+    let mut node = Node::rescanned(12);
+    node.elect(1, LeaderRecovery::Recovered);
+    node.own(uploaded().store);
+    node.edit_manifest(|manifest| manifest.history.generation.reach = Offset(13));
+    node.run(5_000);
+    assert_eq!((node.starts(), node.findings()), ((12, 12), vec![]));
+    assert_eq!(node.manifest().log.start.0, 12);
+}
+
+#[test]
 fn turning_tiering_on_never_lowers_the_log_start() {
     for is_down in [true, false] {
         let mut node = Node::with_deleted();
