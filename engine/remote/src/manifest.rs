@@ -146,6 +146,13 @@ impl RemoteManifest {
         }
     }
 
+    /// Whether its first copy has yet to reach the records that the log had before its backups.
+    #[must_use]
+    pub fn is_filling(&self) -> bool {
+        let History { generation, keep_ms, from, .. } = &self.history;
+        generation.number == 0 && keep_ms.is_some() && from.0 > 0 && self.log.end < generation.reach
+    }
+
     /// Whether the partition is neither tiered nor saved any more, so that `log` says nothing.
     #[must_use]
     pub fn is_ended(&self) -> bool {

@@ -47,7 +47,8 @@ impl Past {
     /// Notes a new manifest of a broker with backups.
     pub(super) fn relist(&mut self, new: &Listing, promise: Promise, wall: i64) -> Check {
         let (history, state) = (&new.manifest.history, new.manifest.state());
-        if history.is_old_format {
+        if history.is_old_format || new.manifest.is_filling() {
+            self.versions.clear();
             return Ok(());
         }
         let (since, written) =
@@ -142,8 +143,8 @@ impl Past {
     }
 }
 
-/// T3: the keys that the history lists must exist. Returns them, and those of its strays, which a
-/// deposed leader may delete.
+/// T3: the keys that the history lists must exist, except its strays, which a deposed leader may
+/// delete. Returns them all.
 pub(super) fn retired_keys(
     (partition, manifest): (TopicPartition, &RemoteManifest),
     store: &MemoryStore,

@@ -20,7 +20,10 @@ use crate::tiered;
 use crate::tiering::objects::{first_base, read_manifest};
 use crate::tiering::pool::Receiver;
 use crate::tiering::visit::{Halt, Step, Visit, failure};
-use crate::tiering::{revision, start};
+use crate::tiering::{policy, revision, start};
+
+/// A log whose records are no older than this counts as new, however short the intervals.
+const YOUNG_MS: u64 = 120_000;
 
 #[derive(Debug, Default)]
 enum State {
@@ -261,6 +264,21 @@ fn first(v: &Visit<'_, '_>) -> RemoteManifest {
     revision::adopt(&mut manifest, v);
     // The objects of a lost manifest may be of any epoch.
     manifest.history.generation = Generation { epoch: LeaderEpoch(0), ..revision::generation(v) };
-    manifest.history.from = Timestamp(0);
+    manifest.history.from = if is_young(v) { Timestamp(0) } else { v.time.wall };
+    if !manifest.history.is_old_format {
+        manifest.history.generation.reach = policy::stable(v.log());
+    }
     manifest
+}
+
+/// Whether the log was empty until a backup could have had its first records. The history of any
+/// other log begins only once its copy is complete.
+fn is_young(v: &Visit<'_, '_>) -> bool {
+    let (first, limits) = (v.log().segment_of(v.local_start()), v.limits());
+    let wait_ms = limits.backup_interval_ms.unwrap_or(0).max(limits.task_interval_ms);
+    let is_recent = |time: Timestamp| {
+        let age_ms = u64::try_from(v.time.wall.ms_since(time)).unwrap_or(0);
+        time == Timestamp::NONE || age_ms <= wait_ms.saturating_mul(2).max(YOUNG_MS)
+    };
+    v.local_start() == Offset::ZERO && is_recent(first.first_timestamp) && is_recent(first.appended)
 }

@@ -331,6 +331,10 @@ impl Leader {
         if let Some(purge) = self.purge.as_mut().filter(|_| !revision::is_switched(manifest, v))
             && let Some(revised) = purge.poll(manifest, &mut self.sweeper, v)?
         {
+            if !revised.1.is_empty() {
+                // They may continue the object that is rewritten.
+                self.abandon_uploads();
+            }
             return self.write(revised, v);
         }
         if is_overdue && let Some((history, bases)) = self.expiry.poll(history, v)? {

@@ -36,6 +36,8 @@ struct Suspects {
     are_strays: bool,
     /// The last key of the listing, if there may be more.
     last: Option<String>,
+    /// Why a page is unusable. All that it may list has been spared.
+    flaw: Option<Stall>,
 }
 
 /// One pass over a range of bases.
@@ -45,6 +47,8 @@ struct Pass {
     end: Offset,
     /// Whether it covers everything, and has not failed so far.
     is_whole: bool,
+    /// Whether it has spared objects for an unusable page.
+    is_flawed: bool,
 }
 
 #[derive(Debug, Default)]
@@ -60,8 +64,6 @@ pub(super) struct Sweeper {
     unreached: Option<Range<Offset>>,
     end: Offset,
     is_surveyed: bool,
-    /// Whether a page could not be read, which only its expiry may mend.
-    lacks_page: bool,
     /// What the survey has found, with its bytes. It goes on once the manifest lists them.
     strays: Option<(Vec<Item>, u64)>,
     is_purging: bool,
@@ -129,7 +131,7 @@ impl Sweeper {
 
     /// Whether what expires now would be deleted, and not be retired again by the survey.
     pub(super) fn takes_expired(&self) -> bool {
-        self.is_surveyed || self.lacks_page
+        self.is_surveyed
     }
 
     pub(super) fn has_strays(&self) -> bool {
@@ -170,7 +172,7 @@ impl Sweeper {
         if self.pass.is_none() {
             let Some(bases) = self.wanted.take() else { return Ok(()) };
             let (after, is_whole) = (v.key_before(bases.start), bases == EVERYTHING);
-            self.pass = Some(Pass { after, end: bases.end, is_whole });
+            self.pass = Some(Pass { after, end: bases.end, is_whole, is_flawed: false });
         }
         if self.suspects.is_none() {
             self.suspects = Some(self.list(manifest, is_pending, v)?);
@@ -179,8 +181,8 @@ impl Sweeper {
         if matches!(step, Err(Halt::Wait)) {
             return step;
         }
-        self.lacks_page |= matches!(step, Err(Halt::Stall(Stall::Object(..))));
-        self.go_on(step.is_ok(), v);
+        let flaw = self.go_on(step.is_ok(), v);
+        let step = flaw.map_or(step, |stall| Err(Halt::Stall(stall)));
         if self.pass.is_some() || self.wanted.is_some() {
             // Other partitions get their turn first.
             v.wake_in(1);
@@ -223,19 +225,19 @@ impl Sweeper {
         loop {
             if let Some((&name, &(page, start))) = suspects.unread.first_key_value() {
                 if suspects.has_within(name.base..page.end) {
-                    let listed = self.pages.read(page, v)?;
-                    suspects.spare(
-                        &[],
-                        &listed[listed.partition_point(|it| it.end <= start)..],
-                        start,
-                    );
+                    let read = self.pages.read(page, v);
+                    let listed = suspects.usable(read, name.base..page.end)?.unwrap_or_default();
+                    let needed = &listed[listed.partition_point(|it| it.end <= start)..];
+                    suspects.spare(&[], needed, start);
                 }
                 suspects.unread.remove(&name);
-            } else if let Some(page) = suspects.unread_changes.last() {
+            } else if let Some(page) = suspects.unread_changes.last().cloned() {
                 let matters = suspects.has_within(page.offsets.clone());
-                let read =
-                    matters.then(|| read_changes(&mut self.receiver, page, v)).transpose()?;
-                suspects.spare_changes(&read.unwrap_or_default());
+                if matters {
+                    let read = read_changes(&mut self.receiver, &page, v);
+                    let changes = suspects.usable(read, page.offsets)?.unwrap_or_default();
+                    suspects.spare_changes(&changes);
+                }
                 suspects.unread_changes.pop();
             } else {
                 break;
@@ -252,31 +254,45 @@ impl Sweeper {
         }
     }
 
-    /// Ends one listing. One with strays is repeated, since their write may fail.
-    fn go_on(&mut self, is_sound: bool, v: &mut Visit<'_, '_>) {
-        let Suspects { items, are_strays, last, .. } = self.suspects.take().unwrap_or_default();
+    /// Ends one listing, and returns its flaw. One with strays is repeated, since their write may
+    /// fail.
+    fn go_on(&mut self, is_sound: bool, v: &mut Visit<'_, '_>) -> Option<Stall> {
+        let Suspects { items, are_strays, last, flaw, .. } = self.suspects.take()?;
         if is_sound && are_strays && !items.is_empty() {
             let bytes = items.values().copied().fold(0, u64::saturating_add);
             self.strays = Some((items.into_keys().collect(), bytes));
-            return;
+            return flaw;
         }
-        if !is_sound {
+        if !is_sound || flaw.is_some() {
             // The suspects are listed again, since their pages may have expired.
             self.request(EVERYTHING);
         }
-        let Some(pass) = self.pass.take() else { return };
-        let is_whole = pass.is_whole && is_sound;
-        self.pass = last.map(|after| Pass { after, is_whole, ..pass });
+        let pass = self.pass.take()?;
+        let (is_whole, is_flawed) = (pass.is_whole && is_sound, pass.is_flawed || flaw.is_some());
+        self.pass = last.map(|after| Pass { after, end: pass.end, is_whole, is_flawed });
         if self.pass.is_none() && is_whole {
-            if std::mem::take(&mut self.is_purging) {
+            self.is_surveyed = true;
+            if !is_flawed && std::mem::take(&mut self.is_purging) {
                 v.wake_in(0);
             }
-            (self.is_surveyed, self.lacks_page) = (true, false);
         }
+        flaw
     }
 }
 
 impl Suspects {
+    /// A page's content. If the page is unusable, spares all with these bases instead.
+    fn usable<T>(&mut self, read: Step<T>, bases: Range<Offset>) -> Step<Option<T>> {
+        match read {
+            Err(Halt::Stall(stall @ Stall::Object(..))) => {
+                self.items.retain(|item, _| !bases.contains(&item.name.base));
+                self.flaw = Some(stall);
+                Ok(None)
+            }
+            read => read.map(Some),
+        }
+    }
+
     fn has_within(&self, bases: Range<Offset>) -> bool {
         let name = Name { base: bases.start, epoch: LeaderEpoch(i32::MIN), nonce: 0 };
         let next = self.items.range(Item { name, kind: Kind::Object }..).next();

@@ -21,7 +21,7 @@ pub enum Unresolved {
     Needs(Vec<String>),
     /// The history begins only at this time.
     Before(Timestamp),
-    /// Backups were off at that time.
+    /// Backups were off at that time, or their first copy was incomplete.
     NotSaved,
     /// The object with this key is unusable.
     Damaged(String, Malformed),
@@ -84,6 +84,9 @@ pub fn resolve(
 ) -> Result<Resolved, Unresolved> {
     if time < manifest.restorable_from() {
         return Err(Unresolved::Before(manifest.restorable_from()));
+    }
+    if manifest.is_filling() {
+        return Err(Unresolved::NotSaved);
     }
     let reader = Reader { partition, manifest, pages };
     let (mut changes, mut next) = reader.changes_after(time)?;

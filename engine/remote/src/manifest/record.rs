@@ -68,7 +68,12 @@ impl RemoteManifest {
         State::of(&self.log, self.history.generation.number, self.purpose)
     }
 
+    /// A clock that is behind must not hide earlier states. One that was ahead by more than the
+    /// keep time must not date all later ones.
     fn ending(&self, time: Timestamp, retired: Retired) -> Change {
+        let (last, most_ms) = (self.history.last_change(), self.history.keep_ms.unwrap_or(0));
+        let is_behind = u64::try_from(last.ms_since(time)).is_ok_and(|ms| ms <= most_ms);
+        let time = if is_behind { last } else { time };
         Change { time, keep_ms: self.history.keep_ms, before: self.state(), retired }
     }
 
@@ -88,6 +93,10 @@ impl RemoteManifest {
         let drops = log.start > self.log.start;
         let retired = if drops { Retired::front(&self.log, &log) } else { Retired::default() };
         let change = self.ending(time, retired);
+        let time = change.time;
+        if self.is_filling() {
+            self.history.from = time;
+        }
         let history = &mut self.history;
         let since = history.time_before(history.changes.len().saturating_sub(1));
         let is_close = u64::try_from(time.ms_since(since)).is_ok_and(|ms| ms < spacing_ms)
@@ -120,6 +129,9 @@ impl RemoteManifest {
         let dropped_until =
             self.log.dropped_until.max(if is_dropped { self.log.end } else { Offset::ZERO });
         let mut change = self.ending(time, Retired::default());
+        if self.is_filling() {
+            self.history.from = change.time;
+        }
         let old = std::mem::replace(&mut self.log, RemoteLog { dropped_until, ..log });
         let is_kept = least_ms > 0 && !old.objects.is_empty();
         if !self.history.is_old_format {

@@ -241,6 +241,47 @@ fn the_objects_of_a_lost_or_rolled_back_manifest_stay_for_the_keep_time() {
 }
 
 #[test]
+fn the_history_of_an_older_log_begins_once_its_copy_is_complete() {
+    let mut node = Node::without_owner(Some(keeping()), &[]);
+    node.write(9);
+    node.run(KEEP_MS);
+    node.refused = Some(".log");
+    node.own(MemoryStore::default());
+    node.run(3_000);
+    let early = node.wall();
+    assert_eq!(node.as_of(early), Err(Unresolved::NotSaved));
+    node.run(1_000);
+    node.refused = None;
+    node.run(SAVE_MS);
+    assert!(matches!(node.as_of(early), Err(Unresolved::Before(_))));
+    assert_eq!(node.as_of(node.wall()), Ok(Vec::from_iter(0..9)));
+}
+
+#[test]
+fn a_clock_that_is_behind_hides_no_earlier_state() {
+    let (mut node, before) = saved(&[], 9);
+    node.run(1_000);
+    node.delete_before(8);
+    node.run(3_000);
+    node.cluster.world.now.wall.0 -= 20_000;
+    node.delete_before(9);
+    node.run(3_000);
+    assert_eq!(node.as_of(before), Ok(Vec::from_iter(0..9)));
+}
+
+#[test]
+fn a_missing_page_keeps_only_its_own_objects_from_the_sweep() {
+    let (mut node, _) = saved(&[], 21);
+    let page = *node.manifest().log.pages.last().expect("a page");
+    node.store.objects.remove(&keys::page(own(), page.name));
+    node.elect(1, LeaderRecovery::Recovered);
+    node.delete_before(6);
+    node.run(GONE_MS + 10_000);
+    assert_eq!(node.anywhere(), BTreeSet::from_iter(6..21));
+    assert_eq!(node.findings(), ["remote_data_missing"]);
+}
+
+#[test]
 fn a_deposed_leader_neither_retires_nor_deletes() {
     let (mut node, before) = saved(&[], 21);
     node.run(1_000);
@@ -366,7 +407,6 @@ fn three_days_of_history_cost_few_requests_and_a_small_manifest() {
     // The intervals between two deletions.
     for trims in [6, i64::MAX] {
         let [(none, _), (kept, bytes)] = [0, 3].map(|days| measure(days, trims));
-        println!("{trims}: {kept} against {none} requests, {bytes} bytes");
         assert!(kept * 10 <= none * 12 && bytes < 24_000, "{trims}: {kept}, {none}, {bytes}");
     }
 }
