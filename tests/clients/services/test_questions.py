@@ -101,7 +101,15 @@ def test_missing_rights_leave_the_backup_unknown(site):
 def test_the_named_command_undoes_the_deletion(site):
     node = site.node("saved", settings(site, "store"))
     create(node, "t")
-    loss = lambda: ask(node, "topic", "delete", "t", "--dry-run")["loss"]  # noqa: E731
+
+    def loss():
+        return ask(node, "topic", "delete", "t", "--dry-run")["loss"]
+
+    def await_dry_run(*words):
+        eventually(lambda: node.attempt(*words, "--dry-run").returncode, 0, f"a dry run of {words}")
+
+    # The history begins when the store has the topic's configs.
+    await_dry_run("topic", "restore", "t", "--as-of=@-1ms", "--as=trial")
     eventually(lambda: loss()["saved"], 10, "the saved records")
     expect(loss()["backup"], {"state": "kept", "keep_ms": 3 * DAY_MS}, "the backup")
     for line, restored, start in (("delete-records t --before 4", "t-restored", 0),
@@ -109,6 +117,8 @@ def test_the_named_command_undoes_the_deletion(site):
         code, screen = on_terminal(node, f"topic {line}", "delete")
         expect(code, 0, screen)
         has(screen, "The backup has them all, and keeps them for 3 d.")
-        node.cli(*shlex.split(re.search(r"To get them back: corelog (.*)", screen)[1]))
+        undo = shlex.split(re.search(r"To get them back: corelog (.*)", screen)[1])
+        await_dry_run(*undo)
+        node.cli(*undo)
         has(node.cli("consume", restored, "--from", str(start), "-f", "%s,"), "4,5,6,7,8,9,")
         expect(offsets(node, restored)[1], 10, "the restored end")

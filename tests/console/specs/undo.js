@@ -25,6 +25,9 @@ async function backedUp(name) {
   await on.cli(["produce", "--", name], RECORDS);
   const loss = async () => (await on.cli(["topic", "delete", "--dry-run", "--", name])).loss;
   await eventually(async () => (await loss()).saved, 3);
+  // The history begins when the store has the topic's configs too.
+  const trial = ["topic", "restore", "--as-of=@-1ms", "--as=trial", "--dry-run", "--", name];
+  await eventually(async () => (await on.attempt(trial)).code, 0);
   return on;
 }
 

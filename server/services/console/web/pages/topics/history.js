@@ -1,7 +1,7 @@
 // What the backup can restore, deleted topics too: `corelog topic history`.
 
 import { useCommand } from "../../lib/api.js";
-import { bytes, duration, MISSING, plural } from "../../lib/format.js";
+import { ago, bytes, duration, MISSING, plural, time } from "../../lib/format.js";
 import { html } from "../../lib/html.js";
 import { paths } from "../../lib/router.js";
 import {
@@ -37,12 +37,17 @@ function nameOf({ name, id, deleted_ms: deleted, notes }) {
 }
 
 /** @param {Past} row */
-function stateOf({ deleted_ms: deleted }) {
+function stateOf({ deleted_ms: deleted, expires_ms: expires }) {
   if (deleted === null) return html`<${Badge}>live<//>`;
-  return html`<${Badge} tone="warn">deleted<//> <div class="hint"><${Time} ms=${deleted} /></div>`;
+  return html`
+    <${Badge} tone="warn">deleted<//>
+    <div class="hint"><${Time} ms=${deleted} /></div>
+    ${expires !== null &&
+    html`<div class="hint" title=${time(expires)}>Expires ${ago(expires)}</div>`}
+  `;
 }
 
-/** @type {(key: "from_ms" | "until_ms" | "expires_ms", label: string) => Column} */
+/** @type {(key: "from_ms" | "until_ms", label: string) => Column} */
 const timeColumn = (key, label) => ({
   key,
   label,
@@ -61,7 +66,6 @@ const COLUMNS = [
   },
   timeColumn("from_ms", "Restorable from"),
   timeColumn("until_ms", "Last saved"),
-  timeColumn("expires_ms", "Kept until"),
   { key: "bytes", label: "Size", numeric: true, render: (row) => bytes(row.bytes) },
 ];
 
