@@ -17,10 +17,11 @@ pub fn is_protected(topic: &Topic) -> bool {
 }
 
 /// The registry's topic, if it is protected for as long as it holds schemas. That needs no stored
-/// config, so it covers the topics of earlier releases and of other registries. A restore replaces
-/// the topic, and checks by itself that it is empty.
+/// config, so it covers the topics of earlier releases and of other registries. An unfinished
+/// restore deletes only an empty topic, or its own.
 #[must_use]
 pub fn guarded_schemas(image: &Image) -> Option<&Arc<Topic>> {
     let topic = image.topic(SCHEMAS)?;
-    (!topic.configs.contains_key(PROTECTION) && !tiered::is_restoring(image)).then_some(topic)
+    let is_loading = tiered::is_restoring(image) || tiered::restores::is_unfinished(&topic.configs);
+    (!topic.configs.contains_key(PROTECTION) && !is_loading).then_some(topic)
 }

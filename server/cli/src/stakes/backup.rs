@@ -1,5 +1,6 @@
 //! What a cluster's backup does with the records that are deleted.
 
+use corelog_core::metadata::image::KRAFT_VERSION;
 use corelog_core::settings::cluster::{CORELOG_VERSION, HISTORY_LEVEL};
 use serde::Serialize;
 
@@ -49,11 +50,12 @@ impl Backup {
 
 /// A cluster keeps no history until all its nodes are upgraded. A single node needs no level.
 fn has_level(cluster: &mut Cluster) -> bool {
-    if !cluster.has_several_brokers() {
-        return true;
-    }
-    let levels = cluster.any().ok().and_then(|broker| feature_levels(broker).ok());
-    levels.and_then(|levels| levels.get(CORELOG_VERSION).copied()) >= Some(HISTORY_LEVEL)
+    let Some(levels) = cluster.any().ok().and_then(|broker| feature_levels(broker).ok()) else {
+        return false;
+    };
+    let level = |name: &str| levels.get(name).copied().unwrap_or(0);
+    let is_single = !cluster.has_several_brokers() && level(KRAFT_VERSION) == 0;
+    is_single || level(CORELOG_VERSION) >= HISTORY_LEVEL
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use corelog_client::blocking::{ConfigDetails, ResourceType};
 use corelog_config::keeping::{self, Keeping, Loss};
 use corelog_config::table;
 
+use super::backup::Backup;
 use super::count::Count;
 use super::{Cut, Stakes, is_attended, restore_beside, words};
 use crate::client::{Changes, Cluster, Config, Resource, Topic};
@@ -121,7 +122,11 @@ fn of_defaults(
             all.extend(further);
         }
     }
-    let Some(first) = harmed.first() else { return Ok(None) };
+    let Some(first) = harmed.first() else {
+        let (summary, backup) = (vec![words::unseen(&count)], Backup::of(cluster, &count));
+        let stakes = Stakes { count, backup, summary, undo: None };
+        return Ok((count.uncounted_partitions > 0).then_some(stakes));
+    };
     let subject = format!("{}, such as `{}`,", counted(harmed.len(), "topic"), first.name);
     // One broker's setting reaches only the partitions that it leads.
     let is_bound = !is_known || resource.name() != "all";

@@ -68,6 +68,12 @@ pub(super) fn unknown_default(subject: &str, count: &Count) -> Vec<String> {
     [first].into_iter().chain(uncounted(count)).collect()
 }
 
+/// The same if only those topics can lose records whose configs were not read.
+pub(super) fn unseen(count: &Count) -> String {
+    let partitions = counted(count.uncounted_partitions, "partition");
+    format!("This change may delete records in {partitions}, whose topics could not be looked at.")
+}
+
 /// What the backup has of them.
 pub(super) fn backup(backup: Backup, count: &Count) -> Vec<String> {
     let keep_ms = match backup {
@@ -78,7 +84,8 @@ pub(super) fn backup(backup: Backup, count: &Count) -> Vec<String> {
         }
         Backup::Kept { keep_ms } => keep_ms,
     };
-    let time = keep_ms.map_or_else(|| "remote.log.backup.keep.ms".to_owned(), duration);
+    let unknown = || "the time in remote.log.backup.keep.ms, which may be 0".to_owned();
+    let time = keep_ms.map_or_else(unknown, duration);
     match count.saved.filter(|_| count.records > 0) {
         None => vec![format!("The backup keeps those that it has saved for {time}.")],
         Some(saved) if saved >= count.records => {

@@ -46,7 +46,7 @@ pub(crate) const REMOTE: &[Setting] = &[
         ),
     row("remote.log.backup.keep.ms", long(0, LONG_MAX).of(Unit::Millis)).default("3d").doc(
         "With backups, how long deleted records and topics stay in the store, so that a mistake \
-         can be [undone](../undo.md); 0 keeps nothing. A change applies to later deletions.",
+         can be undone; 0 keeps nothing. A change applies to later deletions.",
     ),
     row("remote.log.manager.task.interval.ms", long(1, LONG_MAX).of(Unit::Millis))
         .default("30s")

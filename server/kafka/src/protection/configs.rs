@@ -58,8 +58,13 @@ fn is_relevant(sender: &impl Sender, Alteration { of, from, to }: &Alteration) -
 
 /// Whether the effect of a relevant change depends on the files of the brokers.
 fn depends_on_brokers(Alteration { of, from, to }: &Alteration) -> bool {
+    let inherits = |name: &&str| !from.contains_key(*name) || !to.contains_key(*name);
+    let is_changed = |name: &&str| from.get(*name) != to.get(*name);
+    let [policy, ms, bytes, lag, tombstones] = keeping::INHERITED;
     !matches!(of, Configured::Topic(_))
-        || keeping::INHERITED.iter().any(|name| from.contains_key(*name) != to.contains_key(*name))
+        || keeping::INHERITED.iter().any(|name| inherits(name) && is_changed(name))
+        || is_changed(&policy) && [ms, bytes].iter().any(inherits)
+        || inherits(&policy) && [lag, tombstones].iter().any(is_changed)
 }
 
 /// The defaults before and after a change, for each kind of broker that it reaches.
@@ -185,7 +190,7 @@ fn to_check(call: &Call, resource_type: i8, name: &str, changes: &Changes) -> Op
     (is_valid && (!is_protected(found) || depends_on_brokers(&alteration))).then_some(alteration)
 }
 
-/// A controller's check.
+/// A controller's check. It repeats that of a broker, whose image may have lacked the protection.
 pub(crate) fn check_at_controller(
     sender: &impl Sender,
     (config, image): (&Config, &Image),
@@ -196,18 +201,16 @@ pub(crate) fn check_at_controller(
         return Ok(alteration);
     }
     let is_checked = is_checked(image, is_forwarded);
-    if depends_on_brokers(&alteration) {
-        if is_checked {
-            return Ok(alteration);
-        }
-        if let Some(topic) = reached(image, &alteration.of).find(|topic| is_protected(topic)) {
-            let why = format!(
-                "The topic {} has {PROTECTION}, and a controller does not know the brokers' \
-                 retention; send the change to a broker.",
-                topic.name
-            );
-            return Err(ApiError::new(ErrorCode::PolicyViolation, why));
-        }
+    if !is_checked
+        && depends_on_brokers(&alteration)
+        && let Some(topic) = reached(image, &alteration.of).find(|topic| is_protected(topic))
+    {
+        let why = format!(
+            "The topic {} has {PROTECTION}, and a controller does not know the brokers' \
+             retention; send the change to a broker.",
+            topic.name
+        );
+        return Err(ApiError::new(ErrorCode::PolicyViolation, why));
     }
     let with_schemas = !is_checked && protection::guarded_schemas(image).is_some();
     match victim(config, image, &alteration, with_schemas) {
