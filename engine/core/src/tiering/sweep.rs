@@ -97,8 +97,9 @@ fn is_redundant(
         widen(unreached, name.base..Offset(name.base.0.saturating_add(1)));
         return false;
     };
-    // A later epoch has reused the offset: no leader uploads its successors' records.
-    remote.epoch_at(offset).is_some_and(|epoch| epoch <= name.epoch)
+    // A later epoch has reused the offset: no leader uploads its successors' records. An offset
+    // without an epoch was compacted away before the log was tiered.
+    remote.epoch_at(offset).is_none_or(|epoch| epoch <= name.epoch)
 }
 
 impl Sweeper {
