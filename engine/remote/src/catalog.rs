@@ -35,6 +35,7 @@ use self::ownership::{Ownership, Progress};
 use self::probe::Probe;
 pub use self::problem::Problem;
 use self::purges::Purges;
+pub use self::purges::needs_no_purge;
 use self::snapshots::Snapshots;
 pub use self::snapshots::encode_snapshot;
 use self::sweeper::Sweeper;

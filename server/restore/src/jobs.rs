@@ -9,7 +9,7 @@ use tokio::runtime;
 use tokio::sync::{Semaphore, watch};
 
 use crate::host::{Host, Operator};
-use crate::order::{Lane, Order};
+use crate::order::{Lane, Order, Task};
 use crate::report::{Answer, Progress};
 use crate::run::{self, encode};
 
@@ -104,7 +104,10 @@ impl Recent {
     fn answer(&mut self, order: &Order) -> Option<Bytes> {
         let known = self.0.iter().position(|job| job.commands.contains(&order.id));
         let own = known.filter(|at| self.0[*at].is_for(order));
-        let own = own.or_else(|| self.0.iter().position(|job| job.runs() && job.is_for(order)));
+        // A purge covers only what was deleted before it began.
+        let may_join = order.dry_run || !matches!(order.task, Task::Purge(_));
+        let is_joined = |job: &Job| may_join && job.runs() && job.is_for(order);
+        let own = own.or_else(|| self.0.iter().position(is_joined));
         if let Some(at) = own {
             return Some(self.0[at].answer(order.id));
         }
@@ -161,7 +164,7 @@ impl Job {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::order::{Task, TopicOrder};
+    use crate::order::TopicOrder;
 
     fn job(first: &Order) -> Job {
         let (progress, end) = (watch::channel(Progress::default()).1, Arc::default());
@@ -186,6 +189,15 @@ mod tests {
         assert_eq!(recent.answer(&first), Some(done.clone()));
         assert_eq!(recent.unheard(&repeated), None);
         assert!(recent.answer(&second).is_some_and(|answer| answer != done));
+    }
+
+    #[test]
+    fn a_second_purge_waits_for_a_job_of_its_own() {
+        let purge = |id| Order { id, task: Task::Purge(Default::default()), ..Order::default() };
+        let mut recent = Recent([job(&purge(0))].into());
+        assert!(recent.answer(&purge(1)).is_some());
+        recent.0[0].end.set((Bytes::from("done"), true)).expect("the first end");
+        assert_eq!(recent.answer(&purge(1)), None);
     }
 
     #[test]

@@ -49,6 +49,8 @@ pub enum Problem {
     Leftovers(usize, TopicId),
     /// The record of a deleted topic with this key is damaged.
     DamagedRecord(String),
+    /// This topic was deleted before its purge had ended, and is kept.
+    Unpurged(TopicId),
 }
 
 impl Problem {
@@ -58,7 +60,7 @@ impl Problem {
         use Problem::{DamagedRecord, Ended, Leftovers, Lowered, NoHistory, Unknown, Versioned};
         let is_about_history =
             matches!(self, NoHistory(_) | Lowered | Ended(_) | Leftovers(..) | DamagedRecord(_));
-        !is_about_history && !matches!(self, Unknown(..) | Versioned)
+        !is_about_history && !matches!(self, Unknown(..) | Versioned | Problem::Unpurged(_))
     }
 
     pub(super) fn of(result: &StoreResult) -> Problem {
@@ -118,6 +120,9 @@ impl Problem {
             ),
             Problem::Leftovers(count, first) => {
                 format!("Ended backups have left the folders of topics: {count}, first {first}")
+            }
+            Problem::Unpurged(id) => {
+                format!("The topic {id} was deleted before its purge had ended, and is kept")
             }
             Problem::DamagedRecord(key) => {
                 format!("The remote object `{key}`, which keeps a deleted topic, is damaged")
@@ -179,6 +184,9 @@ impl Problem {
             Problem::Leftovers(..) => "Check that their partitions have leaders, and that no node \
                 still has remote.log.backup.interval.ms"
                 .into(),
+            Problem::Unpurged(id) => {
+                format!("To erase all of it now, run `corelog topic purge --id={id}`")
+            }
             Problem::DamagedRecord(_) => "Put back a sound version, restore the topic with \
                 --skip-damaged, or delete it for good with `corelog topic purge`"
                 .into(),

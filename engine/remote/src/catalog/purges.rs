@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use corelog_base::id::{EffectId, Instant, PartitionIndex, TopicId, TopicPartition};
-use corelog_metadata::tiered::purge;
+use corelog_metadata::metadata::Image;
+use corelog_metadata::tiered::{self, purge};
 
 use super::context::{Context, Output, Task};
 use super::problem::Problem;
@@ -38,6 +39,12 @@ pub(super) struct Purges {
 pub(super) fn configs((topic, number): Purge, cx: &Context) -> impl Iterator<Item = String> {
     let fulfilled = purge::all(&cx.image).filter(move |one| one.0 == topic && one.1 <= number);
     fulfilled.map(|(topic, number)| purge::key(topic, number))
+}
+
+/// Whether this is all that expired backups have left of a partition. No leader looks at it.
+#[must_use]
+pub fn needs_no_purge(manifest: &RemoteManifest, image: &Image) -> bool {
+    manifest.is_vacant() && !tiered::has_backup_objects(image)
 }
 
 impl Purges {
@@ -89,9 +96,8 @@ impl Purges {
         let Some(progress) = self.open.get_mut(&(topic, number)) else { return };
         let partition = TopicPartition { topic, index: PartitionIndex(progress.partition) };
         let is_purged = match result {
-            Ok(Response::Object(bytes, _)) => {
-                RemoteManifest::decode(partition, bytes).is_ok_and(|one| one.purged == number)
-            }
+            Ok(Response::Object(bytes, _)) => RemoteManifest::decode(partition, bytes)
+                .is_ok_and(|one| one.purged == number || needs_no_purge(&one, &cx.image)),
             Err(StoreError::NotFound) => true,
             Err(StoreError::TooLong(..)) => false,
             _ => return self.task.fail(Problem::of(result), cx),

@@ -84,7 +84,9 @@ pub(super) struct Sweeper {
 
 impl Sweeper {
     pub(super) fn problems(&self, cx: &Context) -> Vec<Problem> {
-        let own = [self.task.problem(), self.kept.problem()];
+        let mut purged = purge::all(&cx.image).map(|(topic, _)| topic);
+        let kept = purged.find(|it| self.is_gone(*it, cx) && self.outlives_purge(*it, cx));
+        let own = [self.task.problem(), self.kept.problem(), kept.map(Problem::Unpurged)];
         own.into_iter().chain(self.findings.problems(cx)).flatten().collect()
     }
 
@@ -176,9 +178,15 @@ impl Sweeper {
             && !self.unflagged.contains_key(&topic)
     }
 
+    /// Whether a record keeps a topic that was deleted before its purge as a live topic had ended.
+    fn outlives_purge(&self, topic: TopicId, cx: &Context) -> bool {
+        self.kept.has(topic) && !purge::takes_all(&cx.image, topic)
+    }
+
     /// The purges of deleted topics that no audit has taken up.
     fn due_purges(&self, cx: &Context) -> BTreeMap<TopicId, u64> {
-        let gone = purge::all(&cx.image).filter(|(topic, _)| self.is_gone(*topic, cx));
+        let is_due = |topic| self.is_gone(topic, cx) && !self.outlives_purge(topic, cx);
+        let gone = purge::all(&cx.image).filter(|(topic, _)| is_due(*topic));
         let latest = gone.filter_map(|(id, _)| Some((id, purge::pending(&cx.image, id)?)));
         latest.filter(|(topic, number)| self.purging.get(topic) != Some(number)).collect()
     }

@@ -23,8 +23,7 @@ pub(super) use crate::plan::known::{Known, choose};
 /// The live topic and the kept deleted ones of a name, oldest first.
 pub(super) async fn named(cx: &Context, name: &str) -> Result<Vec<Known>> {
     let image = settled_image(cx, Some(name)).await?;
-    let is_restorable =
-        |id| image.topic_by_id(id).is_none() && purge::pending(&image, id).is_none();
+    let is_restorable = |id| image.topic_by_id(id).is_none() && !purge::takes_all(&image, id);
     let mut found = kept(cx, Some(name), is_restorable).await?;
     if let Some(topic) = image.topic(name) {
         found.push(live(cx, topic).await?);

@@ -50,7 +50,10 @@ pub(super) async fn run(cx: &Context, name: Option<&str>) -> Result<History> {
     topics.sort_by(|one, other| one.name.cmp(&other.name));
     let mut rows = rows(cx, &topics).await?;
     for (topic, row) in topics.iter().zip(&mut rows) {
-        let is_purged = purge::pending(&image, topic.id).is_some();
+        let is_purged = match topic.deleted {
+            Some(_) => purge::takes_all(&image, topic.id),
+            None => purge::pending(&image, topic.id).is_some(),
+        };
         row.notes.extend(is_purged.then(|| "its history is being purged".to_owned()));
     }
     let keep_ms = if reads_history(&image) { cx.node.keep_ms } else { 0 };

@@ -9,6 +9,7 @@ use corelog_metadata::metadata::tiering::TieringCommand;
 use corelog_metadata::settings::cluster::reads_history;
 use corelog_metadata::tiered::restores::Restore;
 use corelog_metadata::tiered::{self, purge};
+use corelog_remote::catalog::needs_no_purge;
 use corelog_remote::keys;
 use corelog_remote::manifest::RemoteManifest;
 use corelog_remote::past::DeletedTopic;
@@ -50,7 +51,10 @@ pub(super) async fn run(cx: &Context, order: &PurgeOrder) -> Result<Purged> {
     for some in topics.chunks(AT_ONCE) {
         numbers.extend(give_order(cx, &image, some).await?);
     }
-    let is_pending = |image: &Image| topics.iter().any(|it| purge::pending(image, it.id).is_some());
+    let is_pending = |image: &Image| {
+        let goes_on = |id| image.topic_by_id(id).is_some() || purge::takes_all(image, id);
+        topics.iter().any(|it| purge::pending(image, it.id).is_some() && goes_on(it.id))
+    };
     wait(cx, Duration::from_millis(order.timeout_ms), |image| !is_pending(image)).await?;
     let image = cx.image().await?;
     let pending =
@@ -70,8 +74,8 @@ async fn find(cx: &Context, image: &Image, order: &PurgeOrder) -> Result<Vec<Kno
     };
     let is_gone = |one: TopicId| id.is_none_or(|id| id == one) && image.topic_by_id(one).is_none();
     let mut topics = catalog::kept(cx, name, is_gone).await?;
-    for (topic, number) in purge::all(image).filter(|(topic, _)| is_gone(*topic)) {
-        let had = image.tiering_configs().get(&purge::key(topic, number)).cloned();
+    for (topic, _) in purge::all(image).filter(|(topic, _)| is_gone(*topic)) {
+        let had = purge::name(image, topic).map(str::to_owned);
         let had = had.filter(|had| name.is_none_or(|name| name == had));
         if let Some(name) = had.filter(|_| topics.iter().all(|known| known.id != topic)) {
             let record = DeletedTopic { name, deleted: cx.host.now(), ..DeletedTopic::default() };
@@ -94,7 +98,9 @@ async fn find(cx: &Context, image: &Image, order: &PurgeOrder) -> Result<Vec<Kno
 async fn give_order(cx: &Context, image: &Image, topics: &[Known]) -> Result<Vec<u64>> {
     let numbers =
         Vec::from_iter(topics.iter().map(|it| purge::next(image, it.id, random() as u64)));
-    let config = |(it, number): (&Known, &u64)| (purge::key(it.id, *number), Some(it.name.clone()));
+    let config = |(it, number): (&Known, &u64)| {
+        (purge::key(it.id, *number), Some(purge::value(&it.name, it.deleted.is_none())))
+    };
     let configs = Vec::from_iter(topics.iter().zip(&numbers).map(config));
     let first = configs[0].0.clone();
     command(cx, TieringCommand::SetConfigs(configs)).await?;
@@ -119,6 +125,10 @@ async fn wait(cx: &Context, longest: Duration, has: impl Fn(&Image) -> bool) -> 
 async fn pending(cx: &Context, image: &Image, topic: &Known, own: u64) -> Result<Option<String>> {
     let (number, Known { id, name, .. }) = (purge::pending(image, topic.id), topic);
     if image.topic_by_id(*id).is_none() {
+        if topic.deleted.is_none() {
+            let text = format!("{name} was deleted meanwhile, and is kept; purge it again");
+            return Ok(number.map(|_| text));
+        }
         let left = Bucket(cx).list(&id.to_string()).await?.len();
         let text = format!("the deleted topic {name} still has {left} objects in {id}/");
         return Ok((left > 0 || number.is_some()).then_some(text));
@@ -127,7 +137,8 @@ async fn pending(cx: &Context, image: &Image, topic: &Known, own: u64) -> Result
         let found = Bucket(cx).get(&keys::manifest(partition)).await?;
         let manifest = found.map(|bytes| RemoteManifest::decode(partition, &bytes?));
         let is_done = manifest.is_none_or(|it| {
-            it.is_ok_and(|one| (own..=number.unwrap_or(u64::MAX)).contains(&one.purged))
+            let confirmed = own..=number.unwrap_or(u64::MAX);
+            it.is_ok_and(|one| confirmed.contains(&one.purged) || needs_no_purge(&one, image))
         });
         Ok((!is_done).then(|| partition.index.0.to_string()))
     };

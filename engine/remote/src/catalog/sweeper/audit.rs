@@ -129,7 +129,9 @@ impl Sweeper {
         audit.flagged.into_iter().for_each(|topic| self.doom(topic));
         let has_purges = !audit.purges.is_empty();
         for (topic, number) in audit.purges {
-            self.purge(topic, number);
+            if !self.outlives_purge(topic, cx) {
+                self.purge(topic, number);
+            }
         }
         self.findings = audit.findings;
         self.findings.update(&self.noted, cx);

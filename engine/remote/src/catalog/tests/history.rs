@@ -308,3 +308,46 @@ fn three_days_of_history_cost_few_requests() {
     });
     assert!(with * 10 <= without * 12, "{with} against {without}");
 }
+
+#[test]
+fn the_unfinished_purge_of_a_live_topic_does_not_destroy_its_later_deletion() {
+    for purges_again in [true, false] {
+        let mut world = keeping();
+        // Its manifest is damaged, so the purge does not end.
+        world.add_partition(0);
+        world.set("", &purge::key(id(0), 7), Some(&purge::value("0", true)));
+        world.run(5);
+        world.delete(0);
+        for _ in 0..2 {
+            world.run(20);
+            assert!(is_kept(&world, 0));
+            assert_eq!(world.status().1, [Problem::Unpurged(id(0))]);
+            world.restart(1);
+        }
+        if purges_again {
+            world.set("", &purge::key(id(0), 8), Some(&purge::value("0", false)));
+        } else {
+            wait(&mut world, 3 * DAY);
+        }
+        world.run(20);
+        assert!(!is_kept(&world, 0));
+        assert_eq!((purge::all(&world.image).count(), world.status()), (0, HEALTHY));
+    }
+}
+
+#[test]
+fn a_purge_ends_without_leaders_once_backups_have_expired() {
+    let mut world = running_with(0);
+    world.add_partition(0);
+    let partition = TopicPartition { topic: id(0), index: PartitionIndex(0) };
+    let claim = Claim { epoch: LeaderEpoch(0), incarnation: [1; 16] };
+    let vacant = RemoteManifest::new("me".into(), claim, Purpose::Backup, RemoteLog::default());
+    world.store.objects.insert(keys::manifest(partition), vacant.encode(partition));
+    world.set("", &purge::key(id(0), 7), Some(&purge::value("0", true)));
+    for (has_no_backups, left) in [(false, 1), (true, 0)] {
+        world.has_no_backups = has_no_backups;
+        world.restart(1);
+        world.run(30);
+        assert_eq!(purge::all(&world.image).count(), left);
+    }
+}

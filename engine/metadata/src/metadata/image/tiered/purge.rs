@@ -13,7 +13,33 @@ const PREFIX: &str = "remote.log.storage.owner.purge.";
 /// cluster, which the store may still name.
 const RANDOM_BITS: u32 = 20;
 
-/// The name of a purge's config. Its value is the topic's name.
+/// Follows the topic's name in the value of a purge that was ordered while the topic was live.
+const LIVE: &str = " live";
+
+/// The value of a purge's config.
+#[must_use]
+pub fn value(name: &str, is_live: bool) -> String {
+    format!("{name}{}", if is_live { LIVE } else { "" })
+}
+
+fn latest_value(image: &Image, topic: TopicId) -> Option<&String> {
+    image.tiering_configs().get(&key(topic, pending(image, topic)?))
+}
+
+/// The name of a topic that has an unfinished purge.
+#[must_use]
+pub fn name(image: &Image, topic: TopicId) -> Option<&str> {
+    latest_value(image, topic).map(|value| value.strip_suffix(LIVE).unwrap_or(value))
+}
+
+/// Whether all objects of a topic are to go. A purge that was ordered while the topic was live has
+/// promised to leave its records, so it does not cut short the keep time of a later deletion.
+#[must_use]
+pub fn takes_all(image: &Image, topic: TopicId) -> bool {
+    latest_value(image, topic).is_some_and(|value| !value.ends_with(LIVE))
+}
+
+/// The name of a purge's config.
 #[must_use]
 pub fn key(topic: TopicId, number: u64) -> String {
     format!("{PREFIX}{topic}.{number}")
