@@ -32,6 +32,9 @@ pub(crate) const SETTINGS: [&str; 5] = [
     "log.retention.hours",
 ];
 
+/// Configs by name.
+type Values = BTreeMap<String, String>;
+
 /// A broker with its present [`SETTINGS`].
 pub(crate) type Described = (BrokerId, BTreeMap<String, String>);
 
@@ -163,6 +166,27 @@ impl Defaults {
 fn oldest_time(log: &RemoteLog) -> Option<Timestamp> {
     let paged = log.pages.first().map(|page| page.max_timestamp);
     paged.or(log.objects.first().map(|object| object.max_timestamp))
+}
+
+/// Whether a topic takes a dynamic default of the cluster that could delete its records.
+pub(crate) fn inherits_any(topic: &Values, defaults: &Values) -> bool {
+    let inherits = |name: &str| defaults.contains_key(&format!("log.{name}"));
+    GUARDED.iter().any(|(name, _)| !topic.contains_key(*name) && inherits(name))
+}
+
+/// Gives a topic of the running cluster the dynamic defaults of its time, where the present ones
+/// delete more. An unknown `retention.ms` is left to the operator, who has a day to set one.
+pub(crate) fn pin_earlier(topic: &mut Values, then: &Values, now: &Values, report: &mut Report) {
+    for (name, unknown) in GUARDED {
+        let value = |all: &Values| all.get(&format!("log.{name}")).map(|value| normal(value, 1));
+        let before = value(then).or_else(|| (name != MS).then(|| unknown.to_owned()));
+        let Some((before, present)) = before.zip(value(now)) else { continue };
+        if !topic.contains_key(name) && deletes_more(name, &present, &before) {
+            let why = format!("the cluster's default is now {present}");
+            report.changed.insert(format!("{name}={before} is set, as {why}"));
+            topic.insert(name.to_owned(), before);
+        }
+    }
 }
 
 /// The pins that the topics of an earlier attempt lack.

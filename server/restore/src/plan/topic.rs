@@ -63,7 +63,10 @@ impl Earlier {
         let is_same = |origin: &Restore| {
             origin.source_name == *source
                 && wanted.source_id.as_ref().is_none_or(|id| *id == origin.source.to_string())
-                && order.as_of_ms.is_none_or(|ms| origin.time == Some(Timestamp(ms)))
+                && match order.as_of_ms {
+                    Some(ms) => origin.time == Some(Timestamp(ms)),
+                    None => origin.time.is_none_or(|at| at == origin.planned),
+                }
         };
         match (is_unfinished(&topic.configs), Restore::of(image, topic.id)) {
             (true, None) => Ok(Earlier::Orphan(topic.id)),
@@ -121,6 +124,17 @@ pub(crate) fn source<'a>(
     })
 }
 
+/// The time until which a source has at least an eighth of the keep time left. `expires` is that of
+/// a deleted topic. The present state of a live one never expires.
+pub(crate) fn safe_until(
+    expires: Option<Timestamp>,
+    as_of: Option<Timestamp>,
+    keep_ms: u64,
+) -> Timestamp {
+    let end = expires.map(|at| at.0).or(as_of.map(|at| at.0.saturating_add_unsigned(keep_ms)));
+    Timestamp(end.map_or(i64::MAX, |end| end.saturating_sub_unsigned(keep_ms / 8)))
+}
+
 /// The new topic, still without its logs. Also returns the names of the configs that it lacks.
 pub(crate) fn planned(
     (id, name): (TopicId, &str),
@@ -141,6 +155,8 @@ pub(crate) fn planned(
 /// The configs that differ until the topic is complete. It can be deleted until then.
 fn provisional(topic: &Planned) -> Vec<(&'static str, Option<String>)> {
     let mut all = vec![(NAME, Some(RESTORE.to_owned())), (PROTECTION, None)];
+    // A partition that is complete must not lose its end while the others are loaded.
+    all.push(("unclean.leader.election.enable", Some("false".to_owned())));
     if topic.is_tiered {
         let own = topic.configs.get(SEGMENT_BYTES).and_then(|bytes| bytes.trim().parse().ok());
         all.push((SEGMENT_BYTES, Some(own.unwrap_or(u64::MAX).min(LOCAL_BYTES / 4).to_string())));
@@ -172,7 +188,9 @@ mod tests {
     use corelog_metadata::tiered::{self, restores};
 
     use super::*;
+    use crate::plan::retention::pin_earlier;
     use crate::plan::settings::config;
+    use crate::report::Report;
 
     const ID: TopicId = TopicId([7; 16]);
 
@@ -188,7 +206,7 @@ mod tests {
         // Whether the topic is unfinished and has an origin, the order's id and time, and a word.
         for (is_unfinished, has_origin, id, as_of_ms, expected) in [
             (true, true, 2, Some(5), "Unfinished"),
-            (true, true, 2, None, "Unfinished"),
+            (true, true, 2, None, "another, unfinished restore"),
             (true, true, 2, Some(6), "--as-of @5 --as new"),
             (true, false, 2, None, "Orphan"),
             (false, true, 1, Some(5), "Complete"),
@@ -206,6 +224,32 @@ mod tests {
                 TopicOrder { source: "old".into(), name: "new".into(), ..Default::default() };
             let found = Earlier::of(&image, &Order { id, as_of_ms, ..Order::default() }, &wanted);
             assert!(format!("{found:?}").contains(expected), "{found:?}");
+        }
+    }
+
+    #[test]
+    fn a_source_is_safe_until_shortly_before_it_expires() {
+        for (expires, as_of, expected) in
+            [(Some(500), Some(1), 490), (None, Some(100), 170), (None, None, i64::MAX)]
+        {
+            assert_eq!(safe_until(expires.map(Timestamp), as_of.map(Timestamp), 80).0, expected);
+        }
+    }
+
+    #[test]
+    fn a_default_that_deletes_more_than_that_of_the_time_is_overridden() {
+        // The topic's configs, the defaults then and now, and the topic's configs afterwards.
+        for (own, then, now, expected) in [
+            ("", "", "log.retention.bytes=1", "retention.bytes=-1"),
+            ("", "", "log.cleanup.policy=compact log.retention.ms=1", "cleanup.policy=delete"),
+            ("", "log.retention.ms=9", "log.retention.ms=1", "retention.ms=9"),
+            ("", "log.retention.bytes=5", "log.retention.bytes=5", ""),
+            ("retention.bytes=7", "", "log.retention.bytes=1", "retention.bytes=7"),
+        ] {
+            let (mut found, mut report) = (configs(own), Report::default());
+            pin_earlier(&mut found, &configs(then), &configs(now), &mut report);
+            assert_eq!(found, configs(expected));
+            assert_eq!(report.changed.is_empty(), own == expected);
         }
     }
 

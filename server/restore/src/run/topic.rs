@@ -10,20 +10,22 @@ use corelog_metadata::metadata::tiering::{RestoredTopic, TieringCommand};
 use corelog_metadata::settings::cluster::reads_history;
 use corelog_metadata::tiered::grace::{GRACE_MS, Grace};
 use corelog_metadata::tiered::restores::{self, Restore, is_unfinished};
+use corelog_remote::cluster::TopicObject;
 
 use super::context::{Context, all, random};
 use super::load::Load;
 use super::metadata::{self, PARTITIONS, command};
 use super::past::{Extent, Past};
-use super::{archive, catalog, origin, positions, retention};
+use super::{archive, catalog, origin, positions, retention, survey};
 use crate::error::{Error, Result};
 use crate::order::TopicOrder;
-use crate::plan::retention::Defaults;
+use crate::plan::known::Known;
+use crate::plan::retention::{Defaults, inherits_any, pin_earlier};
 use crate::plan::settings::Settings;
 use crate::plan::time;
 use crate::plan::topic::{self, Earlier, LOCAL_BYTES};
 use crate::plan::topics::{Destination, MIN_ISR, Planned};
-use crate::report::TopicRestored;
+use crate::report::{Report, TopicRestored};
 
 struct Plan {
     origin: Restore,
@@ -34,6 +36,8 @@ struct Plan {
     replicas: u32,
     /// The `retention.ms` that the first day suspends.
     retention_ms: u64,
+    /// Until then the source stays well within its keep time, also if no unfinished topic holds it.
+    safe_until: Timestamp,
 }
 
 pub(super) async fn restore(cx: &Context, order: &TopicOrder) -> Result<TopicRestored> {
@@ -45,13 +49,15 @@ pub(super) async fn restore(cx: &Context, order: &TopicOrder) -> Result<TopicRes
             "a topic can be restored once all nodes run this release; see `corelog feature list`";
         return Err(Error::Final(why.to_owned()));
     }
-    let result = Box::pin(attempt(cx, order, &earlier)).await;
+    let mut spare_until = None;
+    let result = Box::pin(attempt(cx, order, &earlier, &mut spare_until)).await;
     let (image, name) = (cx.image().await?, &order.name);
     let own = image.topic(name).filter(|own| is_unfinished(&own.configs) && !cx.order.dry_run);
     let (Some(own), Err(error)) = (own, &result) else { return result };
     let (Error::Refused(why) | Error::Final(why) | Error::Transient(why)) = error;
     tracing::error!(topic = %name, %why, "the restore of a topic has stopped");
-    if matches!(error, Error::Refused(_)) && remove(cx, own.id).await.is_ok() {
+    let is_spare = spare_until.is_some_and(|until| cx.host.now() < until);
+    if is_spare && matches!(error, Error::Refused(_)) && remove(cx, own.id).await.is_ok() {
         return result;
     }
     Err(Error::Final(format!(
@@ -60,7 +66,14 @@ pub(super) async fn restore(cx: &Context, order: &TopicOrder) -> Result<TopicRes
     )))
 }
 
-async fn attempt(cx: &Context, order: &TopicOrder, earlier: &Earlier) -> Result<TopicRestored> {
+/// Sets `spare_until` if it creates the topic: until then, deleting that topic again loses neither
+/// an earlier job's work nor the source.
+async fn attempt(
+    cx: &Context,
+    order: &TopicOrder,
+    earlier: &Earlier,
+    spare_until: &mut Option<Timestamp>,
+) -> Result<TopicRestored> {
     let mut plan = plan(cx, order, earlier.origin()).await?;
     let kept = match earlier {
         Earlier::Unfinished(_, origin) if origin.fingerprint != plan.origin.fingerprint => None,
@@ -83,8 +96,14 @@ async fn attempt(cx: &Context, order: &TopicOrder, earlier: &Earlier) -> Result<
     if writes {
         // Records of other objects may differ at the same offsets.
         if let (Earlier::Unfinished(id, _) | Earlier::Orphan(id), None) = (earlier, kept) {
+            if earlier.origin().is_some() && cx.host.now() >= plan.safe_until {
+                let why = "the backup has changed since this restore began, and would expire if it \
+                           started over; first restore the topic with --as and another name";
+                return Err(Error::Final(why.to_owned()));
+            }
             remove(cx, *id).await?;
         }
+        *spare_until = kept.is_none().then_some(plan.safe_until);
         create(cx, &plan).await?;
         load(cx, &plan).await?;
     }
@@ -130,9 +149,7 @@ async fn plan(cx: &Context, order: &TopicOrder, earlier: Option<&Restore>) -> Re
         planned: asked.map_or(now, |at| now.max(Timestamp(at.0.saturating_add(1)))),
         ..Restore::default()
     });
-    cx.step("checking the objects", saved.partitions.into());
-    let pasts = (0..saved.partitions).map(|index| Past { cx, origin: &origin, index });
-    let extents = all(pasts.map(|past| past.survey(known.created))).await?;
+    let extents = extents(cx, &origin, known, saved.partitions).await?;
     let mut hasher = DefaultHasher::new();
     extents.iter().for_each(|one| hasher.write_u64(one.hash));
     origin.fingerprint = hasher.finish();
@@ -140,24 +157,68 @@ async fn plan(cx: &Context, order: &TopicOrder, earlier: Option<&Restore>) -> Re
     let (mut topic, omitted) =
         topic::planned((new_id(), &order.name), &saved, destination(cx, &image));
     topic.logs = extents.iter().map(|one| one.log.clone()).collect();
+    pin_defaults(cx, &mut topic, &image, asked.or(known.deleted)).await?;
     let brokers = retention::brokers(cx).await?;
     let defaults =
         Defaults::new(&Default::default(), Settings { old: &image, new: &image }, &brokers);
     let report = &mut *cx.report.borrow_mut();
     let graces = defaults.graces(std::slice::from_ref(&topic), now, report);
+    describe(&topic, &saved, &omitted, known, report);
+    let retention_ms = graces.first().map_or(u64::MAX, |(_, grace)| grace.retention_ms);
+    let safe_until = topic::safe_until(known.expires, asked, cx.node.keep_ms);
+    Ok(Plan { origin, topic, extents, replicas: saved.replicas, retention_ms, safe_until })
+}
+
+async fn extents(cx: &Context, origin: &Restore, known: &Known, count: u32) -> Result<Vec<Extent>> {
+    cx.step("checking the objects", count.into());
+    let pasts = (0..count).map(|index| Past { cx, origin, index });
+    let extents = all(pasts.map(|past| past.survey(known.created))).await?;
+    // A removed partition looks like an empty one, but the topic's record is removed before it.
+    if extents.iter().any(|one| one.log.end == Offset::ZERO)
+        && catalog::named(cx, &known.name).await?.iter().all(|one| one.id != known.id)
+    {
+        let why = format!("the history of {} has just expired, or been purged", known.name);
+        return Err(Error::Refused(why));
+    }
+    Ok(extents)
+}
+
+/// The mistake may be a default of the cluster that is still set.
+async fn pin_defaults(
+    cx: &Context,
+    topic: &mut Planned,
+    image: &Image,
+    at: Option<Timestamp>,
+) -> Result<()> {
+    let now = image.broker_configs(None);
+    let Some(at) = at.filter(|_| inherits_any(&topic.configs, &now)) else { return Ok(()) };
+    let then = match catalog::snapshot_at(cx, &survey::cluster(cx).await?, at).await {
+        Ok((then, _)) => then.broker_configs(None),
+        // Unknown defaults count as keeping everything.
+        Err(_) => Default::default(),
+    };
+    pin_earlier(&mut topic.configs, &then, &now, &mut cx.report.borrow_mut());
+    Ok(())
+}
+
+/// Reports how the topic's configs differ from its source's.
+fn describe(
+    topic: &Planned,
+    saved: &TopicObject,
+    omitted: &[String],
+    known: &Known,
+    report: &mut Report,
+) {
     if !omitted.is_empty() {
         report.changed.insert(format!("these configs are left out: {}", omitted.join(", ")));
     }
     if !known.has_configs {
-        report
-            .lost
-            .insert("the topic's configs, since it was deleted before they were saved".into());
+        let loss = "the topic's configs, since it was deleted before they were saved";
+        report.lost.insert(loss.to_owned());
     }
     if topic.configs.get(MIN_ISR) != saved.configs.get(MIN_ISR) {
         report.changed.insert(format!("{MIN_ISR} is lowered to {}", topic.replicas));
     }
-    let retention_ms = graces.first().map_or(u64::MAX, |(_, grace)| grace.retention_ms);
-    Ok(Plan { origin, topic, extents, replicas: saved.replicas, retention_ms })
 }
 
 fn destination(cx: &Context, image: &Image) -> Destination {
