@@ -4,6 +4,7 @@
 use crate::id::{Now, Offset, TopicPartition};
 use crate::limits::HIGHEST_END;
 use crate::log::{Log, ReadError, RestartState};
+use crate::metadata::replica_defaults::min_isr_of;
 use crate::partition::{PartitionNews, Partitions};
 use crate::remote::manifest::RemoteLog;
 use crate::storage::{LogSlot, Successor};
@@ -11,7 +12,23 @@ use crate::storage::{LogSlot, Successor};
 impl Partitions {
     /// See [`Log::delete_before`].
     pub(crate) fn raise_start(&mut self, slot: LogSlot, offset: Offset) {
+        self.commit_deleted(slot, offset);
         self.change_start(slot, |log, high| log.delete_before(offset.min(high)));
+    }
+
+    /// A held leader's high watermark moves only past deleted records. Its release would show them
+    /// otherwise, unless the ISR is too small for that.
+    fn commit_deleted(&mut self, slot: LogSlot, start: Offset) {
+        if !self.takes_changes(slot) || !self.all[&slot].replica.is_held() {
+            return;
+        }
+        let log = self.storage.any_log_mut(slot);
+        let Some(state) = self.placement.image().partition(log.partition()) else { return };
+        let min_isr = log.config().min_isr.unwrap_or(min_isr_of(&state)) as usize;
+        if log.is_replicated() && state.isr.len() >= min_isr.min(state.replicas.len()) {
+            let start = start.min(log.watermarks().durable().offset);
+            log.raise_high_watermark(start.max(log.high_watermark_offset()));
+        }
     }
 
     /// See [`Log::add_earlier_epochs`].

@@ -57,6 +57,23 @@ fn a_held_leader_with_followers_commits_nothing_before_its_release() {
 }
 
 #[test]
+fn a_held_leader_takes_a_start_above_its_high_watermark_before_its_release() {
+    let mut node = Node::new(&[ON]);
+    node.cluster.assign((1, 1), &[1, 2], &[1, 2]);
+    node.cluster.reach(2, 0);
+    for _ in 0..3 {
+        node.cluster.produce(batch(Acks::Leader, 10));
+    }
+    node.run(3_000);
+    node.edit_manifest(|manifest| manifest.log = RemoteLog::starting_at(Offset(2)));
+    let (leader_epoch, state) = (LeaderEpoch(2), state(own(), 1, &[1, 2], &[1]));
+    let state = PartitionRecord { leader_epoch, partition_epoch: 2, recovery: HELD, ..state };
+    node.cluster.publish(&[Record::Partition(state)]);
+    node.run(3_000);
+    assert_eq!((is_released(&mut node), node.starts().0, node.cluster.high()), (true, 2, 2));
+}
+
+#[test]
 fn a_hold_that_ends_during_a_restart_shows_no_old_record() {
     let mut node = other_run();
     node.next_key = 100;
