@@ -105,7 +105,7 @@ def test_starts_that_the_earlier_release_has_yet_to_learn(binary: Path, stage: S
 def test_switches_while_the_releases_differ(binary: Path, stage: Stage) -> None:
     """Each release continues a manifest in which the other has turned a backup into a tier."""
     new, old, last = stage.cluster.nodes
-    one, other = History(stage, "switched-by-new"), History(stage, "switched-by-old")
+    one, other = History(stage, "by-new", [new, old, last]), History(stage, "by-old")
     manifests = [stage.cluster.directory / "store" / topic_id(stage, it.topic) / "0/manifest"
                  for it in (one, other)]
 
@@ -123,9 +123,15 @@ def test_switches_while_the_releases_differ(binary: Path, stage: Stage) -> None:
         until(lambda at=manifest.parent: require(any(at.glob("*.log")), "there is no backup"))
     stage.cluster.binary = binary
     upgrading.restart(stage, new, binary)
-    for leader, histories in ((new, [one]), (old, [one, other]), (new, [one, other])):
+    # Only a controller of the old release turns tiering on while it has old brokers.
+    corelog(stage, f"config set broker all drained.nodes={new.id}")
+    until(lambda: require(stage.admin.active_controller() is not new, "the new node leads"))
+    corelog(stage, "config set broker all --unset drained.nodes")
+    stage.admin.settle()
+    use(one)
+    for leader in (old, new):
         with upgrading.leading(stage, leader):
-            use(*histories)
+            use(one, other)
         assert versions() == {1}
     for node in (old, last):
         upgrading.restart(stage, node, binary)
