@@ -9,7 +9,7 @@ use corelog_base::id::{Offset, PartitionIndex, Timestamp, TopicId, TopicPartitio
 use corelog_coordinator::group::name::partition_of;
 use corelog_metadata::metadata::name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
 use corelog_metadata::metadata::{Image, Topic};
-use corelog_metadata::tiered::restores::Restore;
+use corelog_metadata::tiered::restores::{Restore, is_unfinished};
 
 use super::archive::{self, Archive};
 use super::catalog;
@@ -221,7 +221,9 @@ struct Places<'a> {
 
 impl<'a> Places<'a> {
     fn new(image: &'a Image, only: Option<&'a str>) -> Places<'a> {
-        let restored = image.topics().filter_map(|topic| {
+        // Positions in a half-loaded copy would be lowered to its present ends.
+        let complete = image.topics().filter(|topic| !is_unfinished(&topic.configs));
+        let restored = complete.filter_map(|topic| {
             let source = Some(Restore::of(image, topic.id)?.source);
             Some(Present { name: &topic.name, id: topic.id, source })
         });
