@@ -68,6 +68,8 @@ def test_deleted_topics_stay_and_are_listed_until_they_are_purged(site):
     second = create(node, store, "orders", ["second-secret"])
     node.cli("topic", "delete", "orders")
     live = create(node, store, "orders", ["third"])
+    # A listing waits until the store has the deletions.
+    rows(node, "orders")
     # A node that keeps nothing itself is bound by the stored keep time.
     restart(node, {KEEP: 0})
     listed = rows(node, "orders")
@@ -82,7 +84,7 @@ def test_deleted_topics_stay_and_are_listed_until_they_are_purged(site):
     deleted = {"topics": 2, "bytes": listed[0]["bytes"] + listed[1]["bytes"]}
     eventually(lambda: ask(node, "cluster", "status")["remote"].get("deleted"), deleted, "status")
     has(node.cli("cluster", "status"), "is history", "in 2 deleted topics")
-    expect(node.metric("corelog_history_deleted_bytes"), deleted["bytes"], "the metric")
+    eventually(lambda: node.metric("corelog_history_deleted_bytes"), deleted["bytes"], "the metric")
 
     def is_size_whole():
         records = sum(path.stat().st_size for path in store.glob("*/0/*.log"))

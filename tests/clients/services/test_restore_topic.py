@@ -23,9 +23,11 @@ PADDED = [f"{number:0300}" for number in range(12)]
 
 
 def start(site, name, changes=None, is_secured=False):
-    """A node and its store."""
+    """A node and its store, which records the creation of each later topic."""
     node = site.node(f"{name}-node", settings(site, name) | BRISK | (changes or {}), is_secured)
-    return node, site.directory / name
+    store = site.directory / name
+    eventually(lambda: any(store.glob("metadata/*")), True, "the first snapshot")
+    return node, store
 
 
 def create(node, topic, *configs, partitions=1):
@@ -211,6 +213,8 @@ def test_retention_waits_for_a_day(site):
     node.cli("produce", "aged", "-f", "json", input=line)
     saved(node, "aged")
     node.cli("topic", "delete", "aged", "--yes")
+    # The deletion must be dated before the new defaults.
+    eventually(lambda: "error" in planned(node, "aged"), False, "the deleted topic")
     node.kill()
     node.change({"log.retention.ms": 60_000})
     node.start()
