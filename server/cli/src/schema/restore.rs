@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use super::arguments::subject;
 use super::import::apply;
-use super::plan::{is_same, places, plan};
+use super::plan::{IMPORT, is_same, places, plan};
 use super::snapshot::Snapshot;
 use crate::client::{ClientArguments, connect};
 use crate::escape::Escaped;
@@ -130,14 +130,21 @@ fn check_free(wanted: &Snapshot, known: &Snapshot) -> Result<(), String> {
 
 /// A restore deletes no version, and replaces no config. Returns the notes about that.
 fn keep_present(wanted: &mut Snapshot, known: &Snapshot) -> BTreeSet<String> {
-    let now = places(known);
+    let (now, mut notes) = (places(known), BTreeSet::new());
     for version in &mut wanted.versions {
-        // An interrupted restore leaves its subjects in IMPORT mode, with versions yet to delete.
-        let is_resumed = known.modes.get(&version.subject).is_some_and(|mode| mode == "IMPORT");
         let present = now.get(&(version.subject.as_str(), version.version));
-        version.deleted &= is_resumed || present.is_none_or(|it| it.deleted);
+        // Nothing tells whether a user has brought it back, or an interrupted restore.
+        if version.deleted && present.is_some_and(|it| !it.deleted) {
+            version.deleted = false;
+            notes.insert(format!(
+                "{version} was soft-deleted then, and stays live; if an interrupted restore has \
+                 left it so, use `corelog schema delete`"
+            ));
+        }
+        if known.modes.get(&version.subject).is_some_and(|mode| mode == IMPORT) {
+            notes.insert(format!("`{}` leaves the mode {IMPORT}", version.subject));
+        }
     }
-    let mut notes = BTreeSet::new();
     wanted.configs.retain(|subject, config| {
         let Some(own) = known.configs.get(subject) else { return true };
         if config.iter().any(|(name, value)| own.get(name) != Some(value)) {
@@ -193,13 +200,26 @@ mod tests {
 
     #[test]
     fn what_is_live_now_stays() {
-        let (mut wanted, mut known) = (snapshot("a:1! b:2! c:3!"), snapshot("a:1 c:3 c=IMPORT"));
+        for (known, is_deleted, notes) in [
+            ("", true, &[][..]),
+            ("a:1!", true, &[]),
+            ("a:1", false, &["stays live"]),
+            ("a:1 a=IMPORT", false, &["leaves the mode IMPORT", "stays live"]),
+        ] {
+            let mut wanted = snapshot("a:1!");
+            let found = keep_present(&mut wanted, &snapshot(known));
+            assert_eq!((wanted.versions[0].deleted, found.len()), (is_deleted, notes.len()));
+            assert!(found.iter().zip(notes).all(|(note, words)| note.contains(words)), "{found:?}");
+        }
+    }
+
+    #[test]
+    fn a_present_config_stays() {
+        let (mut wanted, mut known) = (snapshot("a:1 b:2"), snapshot("a:1"));
         let level = |name| json!({"compatibilityLevel": name}).as_object().cloned().expect("a map");
         wanted.configs.extend(["a", "b"].map(|subject| (subject.to_owned(), level("FULL"))));
         known.configs.insert("a".to_owned(), level("NONE"));
         assert_eq!(keep_present(&mut wanted, &known).len(), 1);
-        let deleted = Vec::from_iter(wanted.versions.iter().map(|it| it.deleted));
-        assert_eq!(deleted, [false, true, true]);
         assert_eq!(Vec::from_iter(wanted.configs.keys()), ["b"]);
     }
 }

@@ -1,6 +1,8 @@
 //! Joins successive copies of a log into its records up to a time. Only for logs whose timestamps
 //! come from brokers: those of the coordinators, and `_schemas`.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use corelog_base::id::{Offset, Timestamp};
 use corelog_base::record::{BatchHeader, split};
@@ -9,8 +11,17 @@ use corelog_base::record::{BatchHeader, split};
 pub(crate) enum Piece<'a> {
     /// A batch, whose records count from this offset on.
     Batch(&'a BatchHeader, &'a Bytes, Offset),
-    /// The next batches come from another copy, which may lack some in between.
+    /// Batches may be missing before the next one.
     Seam,
+}
+
+/// What a replay does with a batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Turn {
+    Skip,
+    Take,
+    /// It comes after a [`Piece::Seam`].
+    Resume,
 }
 
 #[derive(Debug)]
@@ -20,17 +31,25 @@ pub(crate) struct Timeline {
     reached: (Offset, Timestamp),
     earlier: (Offset, Timestamp),
     is_past: bool,
+    /// The reader has jumped since the last batch that was replayed.
+    has_jumped: bool,
 }
 
 impl Timeline {
     /// Without a time, it takes all records.
     pub(crate) fn until(time: Option<Timestamp>) -> Timeline {
         let (until, none) = (time.unwrap_or(Timestamp(i64::MAX)), (Offset::ZERO, Timestamp::NONE));
-        Timeline { until, reached: none, earlier: none, is_past: false }
+        Timeline { until, reached: none, earlier: none, is_past: false, has_jumped: false }
     }
 
     pub(crate) fn next_copy(&mut self) {
         self.earlier = self.reached;
+        self.jump();
+    }
+
+    /// The next batches may not follow the last ones.
+    pub(crate) fn jump(&mut self) {
+        self.has_jumped = true;
     }
 
     /// The latest time of the earlier copies' batches.
@@ -44,8 +63,17 @@ impl Timeline {
         end <= self.earlier.0 && time <= self.earlier.1
     }
 
+    /// Decides on the next batch. A jump that misses no offset leaves no seam.
+    pub(crate) fn turn(&mut self, offsets: Range<Offset>, time: Timestamp) -> Turn {
+        let follows = offsets.start == self.reached.0;
+        if !self.admits(offsets.end, time) {
+            return Turn::Skip;
+        }
+        if std::mem::take(&mut self.has_jumped) && !follows { Turn::Resume } else { Turn::Take }
+    }
+
     /// Whether the next batch, with this end and time, is replayed.
-    pub(crate) fn admits(&mut self, end: Offset, time: Timestamp) -> bool {
+    fn admits(&mut self, end: Offset, time: Timestamp) -> bool {
         if self.has(end, time) {
             return false;
         }
@@ -94,6 +122,33 @@ mod tests {
                 taken.extend(admitted.map(|it| it.1));
             }
             assert_eq!((&taken[..], timeline.is_past()), (expected, is_past), "{copies:?}");
+        }
+    }
+
+    /// A seam ends the open transactions, so their markers in the next copy would be in vain.
+    #[test]
+    fn only_missed_offsets_between_copies_make_a_seam() {
+        type Copies<'a> = &'a [&'a [(i64, i64)]];
+        let rows: [(Copies<'_>, &[i64]); 6] = [
+            (&[&[(0, 10), (1, 20)], &[(1, 20), (2, 30)]], &[]),
+            (&[&[(0, 10)], &[], &[(1, 20)]], &[]),
+            // Compaction keeps the marker of a record that it keeps.
+            (&[&[(0, 10), (5, 20)], &[(6, 30), (9, 40)]], &[]),
+            (&[&[(0, 10)], &[(0, 10), (2, 30), (3, 40)]], &[30]),
+            (&[&[(0, 10)], &[], &[(2, 30)]], &[30]),
+            // A restore has begun the log anew.
+            (&[&[(0, 10), (1, 20)], &[(0, 30), (1, 40), (2, 50)]], &[30]),
+        ];
+        for (copies, expected) in rows {
+            let (mut timeline, mut seams) = (Timeline::until(None), Vec::new());
+            for copy in copies {
+                timeline.next_copy();
+                for &(offset, time) in *copy {
+                    let turn = timeline.turn(Offset(offset)..Offset(offset + 1), Timestamp(time));
+                    seams.extend((turn == Turn::Resume).then_some(time));
+                }
+            }
+            assert_eq!(seams, expected, "{copies:?}");
         }
     }
 }

@@ -1,10 +1,11 @@
 //! The steps that only a cluster's restore to an earlier time has.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use corelog_base::id::{PartitionIndex, Timestamp, TopicId, TopicPartition};
 use corelog_metadata::metadata::Image;
+use corelog_metadata::tiered;
 use corelog_remote::cluster::{ClusterObject, SnapshotRef, TopicObject};
 use corelog_remote::keys;
 use corelog_remote::past::TopicPast;
@@ -46,10 +47,13 @@ pub(super) async fn metadata(
     let objects = all(objects).await?.into_iter().flatten().collect();
     let saved = Saved { snapshot, revision, objects, ..Saved::default() };
     let (image, deleted) = (cx.image().await?, catalog::deleted(cx).await?);
+    let ended = catalog::deleted_by(cx, tiered::owner(&saved.snapshot).unwrap_or_default()).await?;
     let live = newest.topics(former, &image, &mut Report::default());
     let fates = Fates {
         live: live.into_iter().map(|(id, object)| (id, object.name)).collect(),
         kept: deleted.iter().filter_map(|one| Some((one.id, one.deleted?))).collect(),
+        ended: ended.iter().filter_map(|one| Some((one.id, one.deleted?))).collect(),
+        removed_next: removed_next(cx, cluster, (&saved, at.snapshot), newest).await,
         flagged: newest.flags.iter().map(|(id, _)| *id).collect(),
     };
     let report = &mut *cx.report.borrow_mut();
@@ -64,6 +68,27 @@ pub(super) async fn metadata(
         ));
     }
     Ok(Earlier { saved, topics, later })
+}
+
+/// The topics that a cluster had deleted by its next snapshot, if it no longer owns the store.
+/// They are only for a note, so a damaged snapshot stops no restore.
+async fn removed_next(
+    cx: &Context,
+    cluster: &ClusterObject,
+    (saved, snapshot): (&Saved, SnapshotRef),
+    newest: &Saved,
+) -> BTreeSet<TopicId> {
+    let generation = snapshot.revision.generation;
+    let next = cluster.snapshots().skip_while(|one| *one != snapshot).nth(1);
+    let next = next.filter(|one| {
+        one.revision.generation == generation && newest.revision.generation > generation
+    });
+    let Some(next) = next else { return BTreeSet::new() };
+    let Ok((image, _)) = catalog::snapshot_at(cx, cluster, next.taken).await else {
+        return BTreeSet::new();
+    };
+    let ids = saved.snapshot.topics().map(|topic| topic.id).chain(saved.objects.keys().copied());
+    ids.filter(|id| image.was_removed(*id)).collect()
 }
 
 /// A topic that has changed since a snapshot. The reading of the newest metadata has dealt with

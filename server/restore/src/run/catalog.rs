@@ -36,6 +36,11 @@ pub(super) async fn deleted(cx: &Context) -> Result<Vec<Known>> {
     kept(cx, None, |_| true).await
 }
 
+/// Those that one owner has deleted, also if another has revived them since.
+pub(super) async fn deleted_by(cx: &Context, owner: &str) -> Result<Vec<Known>> {
+    recorded(cx, None, |_, by| by == owner).await
+}
+
 /// This broker's metadata, once the keeper has saved the deletions of a name, or of all topics.
 pub(super) async fn settled_image(cx: &Context, name: Option<&str>) -> Result<Arc<Image>> {
     let asked = cx.image().await?;
@@ -60,10 +65,19 @@ pub(super) async fn kept(
     name: Option<&str>,
     wanted: impl Fn(TopicId) -> bool,
 ) -> Result<Vec<Known>> {
+    recorded(cx, name, |id, _| wanted(id)).await
+}
+
+/// `wanted` also gets the owner that has deleted the topic.
+async fn recorded(
+    cx: &Context,
+    name: Option<&str>,
+    wanted: impl Fn(TopicId, &str) -> bool,
+) -> Result<Vec<Known>> {
     let folder = name.map_or_else(|| keys::KEPT.to_owned(), keys::kept_folder);
     let listed = Bucket(cx).list(&folder).await?;
     let records = listed.keys().filter_map(|key| match keys::parse(key)? {
-        Key::Kept(id, _) if wanted(id) => Some(read_deleted(cx, key, id, name)),
+        Key::Kept(id, owner) if wanted(id, owner) => Some(read_deleted(cx, key, id, name)),
         _ => None,
     });
     let mut found = Vec::from_iter(all(records).await?.into_iter().flatten());

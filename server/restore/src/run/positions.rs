@@ -18,7 +18,9 @@ use super::coordinators::{Coordinators, Listed, ranges};
 use super::timeline::Reader;
 use crate::error::{Error, Result};
 use crate::order::{GroupOrder, Order};
-use crate::plan::positions::{Position, Present, Replay, Undo, Wanted, select, topic_of};
+use crate::plan::positions::{
+    Position, Present, Replay, Undo, Wanted, add_older, select, select_deleted, topic_of,
+};
 use crate::plan::some;
 use crate::plan::timeline::Piece;
 use crate::undo::{GroupRestored, PositionReport};
@@ -34,14 +36,16 @@ struct Search<'a> {
     cx: &'a Context,
     wanted: Wanted<'a>,
     time: Option<Timestamp>,
-    /// Older copies are read too, while a log has no trace of the positions.
+    /// Older copies are read too, until one shows a deletion of positions.
     goes_back: bool,
+    /// Only the positions that go to one of these count.
+    places: Option<&'a Places<'a>>,
     bytes: Cell<usize>,
 }
 
 impl<'a> Search<'a> {
     fn new(cx: &'a Context, wanted: Wanted<'a>, time: Option<Timestamp>, goes_back: bool) -> Self {
-        Search { cx, wanted, time, goes_back, bytes: Cell::new(0) }
+        Search { cx, wanted, time, goes_back, places: None, bytes: Cell::new(0) }
     }
 
     /// Reads one of the two topics. A group's offsets are in one partition, its queues in any.
@@ -63,17 +67,27 @@ impl<'a> Search<'a> {
         let mut replay = Replay::new(self.wanted, name == SHARE_GROUP_STATE);
         let reader = Reader::new(&archive, self.time, |piece| self.take(&mut replay, piece));
         reader.read(&mut archive, self.time).await?;
-        let mut found = replay.positions();
-        let goes_back = self.goes_back && found.is_empty();
+        let mut found = self.positions(replay);
+        let goes_back = self.goes_back && found.iter().all(|one| one.removal.is_none());
         let mut older = if goes_back { archive.copies().await? } else { Vec::new() };
         older.pop();
-        while let Some(time) = older.pop().filter(|_| found.is_empty()) {
+        while let Some(time) = older.pop() {
             let log = archive.copy(time).await?;
             let mut replay = Replay::new(self.wanted, name == SHARE_GROUP_STATE);
             Reader::new(&archive, None, |piece| self.take(&mut replay, piece)).copy(&log).await?;
-            found = replay.positions();
+            let bytes = replay.bytes();
+            if add_older(&mut found, self.positions(replay)) {
+                break;
+            }
+            self.bytes.set(self.bytes.get() - bytes);
         }
         Ok(found)
+    }
+
+    fn positions(&self, replay: Replay<'_>) -> Vec<Position> {
+        let mut all = replay.positions();
+        all.retain(|one| self.places.is_none_or(|places| places.of(one).is_some()));
+        all
     }
 
     fn take(&self, replay: &mut Replay<'_>, piece: Piece<'_>) -> Result<(), String> {
@@ -91,22 +105,26 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Reads the positions in a topic: those of a time, or else its last ones. Changes nothing.
+/// Reads the positions in a topic: those of a time, or else its last ones. `saved` is the time of
+/// its last upload. Changes nothing.
 pub(super) async fn of_topic(
     cx: &Context,
     source: TopicId,
     name: &str,
     as_of: Option<Timestamp>,
+    saved: Timestamp,
 ) -> Result<Found> {
     cx.step("reading the groups", 0);
     let known = catalog::named(cx, name).await?;
     let deleted = known.iter().find(|one| one.id == source).and_then(|one| one.deleted);
-    let undo = deleted.filter(|_| as_of.is_none()).map_or(Undo::Nothing, Undo::TopicDeletion);
     let wanted = Wanted { group: None, topic: Some((name, source)) };
     let search = Search::new(cx, wanted, as_of.or(deleted), false);
     let mut found = search.topic(CONSUMER_OFFSETS).await?;
     found.extend(search.topic(SHARE_GROUP_STATE).await?);
-    Ok(Found(select(found, undo)))
+    Ok(Found(match deleted.filter(|_| as_of.is_none()) {
+        Some(noticed) => select_deleted(found, (saved, noticed), &mut cx.report.borrow_mut()),
+        None => select(found, Undo::Nothing),
+    }))
 }
 
 /// Gives the groups their positions in the restored topic, which a dry run lacks. `ranges` has its
@@ -168,9 +186,9 @@ pub(super) async fn restore(cx: &Context, order: &GroupOrder) -> Result<GroupRes
     let Order { dry_run, as_of_ms, .. } = cx.order;
     let (group, time) = (&*order.name, as_of_ms.map(Timestamp));
     archive::check_backups(cx, time).await?;
-    let (mut own, image) = (read(cx, group, time).await?, cx.image().await?);
+    let image = cx.image().await?;
     let places = Places::new(&image, order.topic.as_deref());
-    own.retain(|one| order.topic.is_none() || places.of(one).is_some());
+    let own = read(cx, group, time, order.topic.is_some().then_some(&places)).await?;
     let undo = if time.is_some() { Undo::Nothing } else { Undo::LastDeletion };
     let own = select(own, undo).remove(group).ok_or_else(|| nothing_saved(order, time))?;
     let (coordinators, is_queue) = (Coordinators::new(cx), own[0].state.is_queue());
@@ -243,10 +261,16 @@ impl<'a> Places<'a> {
 }
 
 /// All positions of a group, also removed ones.
-async fn read(cx: &Context, group: &str, time: Option<Timestamp>) -> Result<Vec<Position>> {
+async fn read(
+    cx: &Context,
+    group: &str,
+    time: Option<Timestamp>,
+    places: Option<&Places<'_>>,
+) -> Result<Vec<Position>> {
     cx.step("reading the positions", 0);
     let mut search =
         Search::new(cx, Wanted { group: Some(group), topic: None }, time, time.is_none());
+    search.places = places;
     let mut found = search.topic(CONSUMER_OFFSETS).await?;
     // Only a queue is worth the whole history of the queues.
     search.goes_back &= found.is_empty();

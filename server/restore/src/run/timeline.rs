@@ -15,7 +15,7 @@ use super::archive::Archive;
 use super::context::Context;
 use super::objects::{Object, Source};
 use crate::error::{Error, Result, check};
-use crate::plan::timeline::{Piece, Timeline};
+use crate::plan::timeline::{Piece, Timeline, Turn};
 
 const FETCH_BYTES: i32 = 1 << 20;
 /// Objects that are downloaded before the next look at the time.
@@ -75,7 +75,7 @@ impl<'a, F: FnMut(Piece<'_>) -> Result<(), String>> Reader<'a, F> {
             }
             let take = async |object: Object| {
                 if read.replace(object.offsets.end) != Some(object.offsets.start) {
-                    self.pass(Piece::Seam)?;
+                    self.timeline.jump();
                 }
                 self.add(&object.batches, log.start).map(drop)
             };
@@ -86,7 +86,6 @@ impl<'a, F: FnMut(Piece<'_>) -> Result<(), String>> Reader<'a, F> {
 
     async fn live(&mut self) -> Result<()> {
         self.timeline.next_copy();
-        self.pass(Piece::Seam)?;
         let (cx, name, partition) = (self.cx, self.name, self.partition);
         let place = [(name, partition.index.0.cast_signed())];
         let offset = async |time: i64| -> Result<Offset> {
@@ -113,9 +112,15 @@ impl<'a, F: FnMut(Piece<'_>) -> Result<(), String>> Reader<'a, F> {
         let mut end = start;
         for (header, batch) in split(batches).map_while(std::result::Result::ok) {
             end = header.next_offset();
-            if end > start && self.timeline.admits(end, header.max_timestamp) {
-                self.pass(Piece::Batch(&header, &batch, start))?;
+            if end <= start {
+                continue;
             }
+            match self.timeline.turn(header.base_offset..end, header.max_timestamp) {
+                Turn::Skip => continue,
+                Turn::Resume => self.pass(Piece::Seam)?,
+                Turn::Take => {}
+            }
+            self.pass(Piece::Batch(&header, &batch, start))?;
         }
         Ok(end)
     }

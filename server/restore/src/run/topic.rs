@@ -86,10 +86,10 @@ async fn attempt(
     }
     let is_complete = matches!(earlier, Earlier::Complete(..));
     let Restore { source, source_name, time: at, planned, .. } = &plan.origin;
+    let saved = plan.topic.logs.iter().map(|log| log.saved).max().unwrap_or(Timestamp::NONE);
+    let as_of = at.filter(|at| at != planned);
     let found = match order.groups && !is_complete {
-        true => Some(
-            positions::of_topic(cx, *source, source_name, at.filter(|at| at != planned)).await?,
-        ),
+        true => Some(positions::of_topic(cx, *source, source_name, as_of, saved).await?),
         false => None,
     };
     let writes = !cx.order.dry_run && !is_complete;

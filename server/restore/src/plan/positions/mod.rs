@@ -4,7 +4,7 @@ mod replay;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -13,6 +13,8 @@ use corelog_coordinator::group::record::Committed;
 use corelog_coordinator::share::state::record::Progress;
 
 pub(crate) use self::replay::{Replay, Wanted};
+use super::{some, time};
+use crate::report::Report;
 
 /// One deletion removes positions within this time, on any coordinator.
 const DELETION_MS: i64 = 60_000;
@@ -50,7 +52,7 @@ pub(crate) enum Undo {
     Nothing,
     /// Those of the latest deletion.
     LastDeletion,
-    /// Those that went with their topic, whose deletion was noticed at this time.
+    /// Those that went with their topic, which was deleted at about this time.
     TopicDeletion(Timestamp),
 }
 
@@ -90,15 +92,81 @@ impl State {
     }
 }
 
+/// Adds the positions that only an older copy of their log has, because compaction has removed
+/// them since. Returns whether there are any, so that no still older copy is needed.
+pub(crate) fn add_older(found: &mut Vec<Position>, mut older: Vec<Position>) -> bool {
+    let key = |one: &Position| {
+        (one.topic.clone(), one.topic_id.filter(|_| one.topic.is_none()), one.partition)
+    };
+    let known = BTreeSet::from_iter(found.iter().map(key));
+    older.retain(|one| !known.contains(&key(one)));
+    // Those that the copy has not seen removed went in a later deletion than the others.
+    if older.iter().any(|one| one.removal.is_none()) {
+        older.retain(|one| one.removal.is_none());
+    }
+    let has_any = !older.is_empty();
+    found.extend(older);
+    has_any
+}
+
+/// The positions that went with their topic, by group. The topic was last `saved` at one time, and
+/// the keeper has `noticed` its deletion at another, which may be much later. So the last removal
+/// counts as the deletion, unless the topic has outlived it. Reports what is in doubt.
+pub(crate) fn select_deleted(
+    all: Vec<Position>,
+    (saved, noticed): (Timestamp, Timestamp),
+    report: &mut Report,
+) -> BTreeMap<Arc<str>, Vec<Position>> {
+    let alone = |one: &Position| Some(one.removal.filter(|it| !it.with_group)?.time);
+    let uses =
+        all.iter().map(|one| one.removal.filter(|it| it.with_group).map_or(one.time, |it| it.time));
+    let alive = uses.fold(saved, Timestamp::max);
+    let last = all.iter().filter_map(alone).max().filter(|last| is_about(*last, alive));
+    let deleted = last.map_or(noticed, |last| last.min(noticed));
+    let (mut early, mut omitted) = (BTreeSet::new(), BTreeSet::new());
+    for one in &all {
+        match alone(one) {
+            Some(at) if !is_about(at, deleted) => _ = omitted.insert(&*one.group),
+            Some(at) if !is_about(at, noticed) => _ = early.insert(&*one.group),
+            _ => {}
+        }
+    }
+    if !early.is_empty() {
+        report.changed.insert(format!(
+            "positions that were removed by {} count as deleted with the topic, although the store \
+             has its deletion only at {}: {}",
+            time(deleted),
+            time(noticed),
+            some(&Vec::from_iter(early))
+        ));
+    }
+    if !omitted.is_empty() {
+        report.lost.insert(format!(
+            "the positions of groups that had lost them before the topic's deletion: {}; to get \
+             them, run `corelog group restore GROUP --topic TOPIC`",
+            some(&Vec::from_iter(omitted))
+        ));
+    }
+    select(all, Undo::TopicDeletion(deleted))
+}
+
+/// Whether a removal is not clearly before a time.
+fn is_about(removal: Timestamp, time: Timestamp) -> bool {
+    removal.0.saturating_add(DELETION_MS) >= time.0
+}
+
 /// The positions to restore, by group. A name that was both a group and a queue gets the later.
 pub(crate) fn select(mut all: Vec<Position>, undo: Undo) -> BTreeMap<Arc<str>, Vec<Position>> {
     let last = all.iter().filter_map(|one| Some(one.removal?.time)).max();
-    let is_about = |removal: Removal, time| removal.time.0.saturating_add(DELETION_MS) >= time;
     all.retain(|one| match (one.removal, undo) {
         (None, _) => true,
         (Some(_), Undo::Nothing) => false,
-        (Some(removal), Undo::LastDeletion) => last.is_some_and(|last| is_about(removal, last.0)),
-        (Some(removal), Undo::TopicDeletion(at)) => !removal.with_group && is_about(removal, at.0),
+        (Some(removal), Undo::LastDeletion) => {
+            last.is_some_and(|last| is_about(removal.time, last))
+        }
+        (Some(removal), Undo::TopicDeletion(at)) => {
+            !removal.with_group && is_about(removal.time, at)
+        }
     });
     let mut groups = BTreeMap::<_, Vec<Position>>::new();
     all.into_iter().for_each(|one| groups.entry(one.group.clone()).or_default().push(one));

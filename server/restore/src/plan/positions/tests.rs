@@ -96,12 +96,61 @@ fn the_positions_before_a_deletion_come_back_only_on_request() {
         ("1:g0=5 1:h0=6 2:h0- 199:g0- 199:g0!", topic, deletion, ""),
         ("1:g0=5 200:g0- 210:g0~1 400:g0-", topic, deletion, "1:g0=5"),
     ] {
-        let all = select(replayed(words, wanted), undo).into_values().flatten().map(|one| {
-            let sign = if one.state.is_queue() { 'q' } else { '=' };
-            let (second, offset) = (one.time.0 / 1000, one.state.offset());
-            format!("{second}:{}{}{sign}{offset}", one.group, one.partition)
-        });
-        assert_eq!(Vec::from_iter(all).join(" "), expected, "{words}");
+        assert_eq!(spelled(select(replayed(words, wanted), undo)), expected, "{words}");
+    }
+}
+
+fn spelled(groups: BTreeMap<Arc<str>, Vec<Position>>) -> String {
+    let all = groups.into_values().flatten().map(|one| {
+        let sign = if one.state.is_queue() { 'q' } else { '=' };
+        let (second, offset) = (one.time.0 / 1000, one.state.offset());
+        format!("{second}:{}{}{sign}{offset}", one.group, one.partition)
+    });
+    Vec::from_iter(all).join(" ")
+}
+
+#[test]
+fn a_late_keeper_costs_no_group_its_positions() {
+    let wanted = Wanted { group: None, topic: Some(("t", OLD)) };
+    for (words, saved, expected, early, omitted) in [
+        ("1:g0=5 899:g0-", 1, "1:g0=5", "", ""),
+        ("1:g0=5 1:h0q6 200:g0- 201:h0x", 1, "1:g0=5 1:h0q6", "g, h", ""),
+        ("1:g0=5 1:h0=6 2:h0- 200:g0-", 201, "1:g0=5", "g", "h"),
+        ("1:g0=5 1:h0=6 200:h0- 899:g0-", 1, "1:g0=5", "", "h"),
+        ("1:g0=5 200:g0- 200:g0!", 1, "", "", ""),
+        // The topic has outlived the removal.
+        ("1:g0=5 200:g0-", 300, "", "", "g"),
+        ("1:g0=5 200:g0- 300:h0=6", 1, "300:h0=6", "", "g"),
+        ("1:g0=5 1:h0=6 2:h0- 199:g0- 199:g0!", 1, "", "", "h"),
+    ] {
+        let (times, mut report) =
+            ((Timestamp(saved * 1000), Timestamp(900_000)), Report::default());
+        let groups = select_deleted(replayed(words, wanted), times, &mut report);
+        let names = |notes: &BTreeSet<String>| {
+            String::from_iter(
+                notes.iter().filter_map(|it| it.rsplit(": ").next()?.split(';').next()),
+            )
+        };
+        let found = [spelled(groups), names(&report.changed), names(&report.lost)];
+        assert_eq!(found, [expected, early, omitted], "{words}");
+    }
+}
+
+#[test]
+fn older_copies_have_the_positions_that_compaction_has_removed() {
+    let wanted = Wanted { group: Some("g"), topic: None };
+    // The newest copy is first.
+    for (copies, expected) in [
+        (&["", "1:g0=5"][..], "1:g0=5"),
+        (&["2:g1- 9:g0=7", "1:g0=5 1:g1=6"], "9:g0=7 1:g1=6"),
+        (&["9:g0=7", "8:g0=6", "1:g0=5 1:g1=6 2:g0- 2:g1-", "0:g2=4"], "9:g0=7 1:g1=6"),
+        (&["9:g0=7", "1:g1=6 1:g2=4 2:g2-"], "9:g0=7 1:g1=6"),
+        (&["9:g0~7", "1:g0=5"], "9:g0=7"),
+        (&["9:g0q7", "1:g0q5 1:g1q6"], "9:g0q7 1:g1q6"),
+    ] {
+        let mut found = replayed(copies[0], wanted);
+        _ = copies[1..].iter().any(|older| add_older(&mut found, replayed(older, wanted)));
+        assert_eq!(spelled(select(found, Undo::LastDeletion)), expected, "{copies:?}");
     }
 }
 
