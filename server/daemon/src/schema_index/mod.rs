@@ -1,9 +1,9 @@
 //! The broker's own index of `_schemas`, for topics that validate schema ids. It needs neither the
 //! services' process nor a replica of the topic.
 //!
-//! One thread keeps the index, and sleeps until a validated topic is produced to, or a request would
-//! delete `_schemas`. From then on the thread reads in rounds: when a shard misses a schema, and
-//! twice a second to see deletes.
+//! One thread keeps the index, and sleeps until a validated topic is produced to, or a request
+//! would delete `_schemas`. From then on the thread reads in rounds: when a shard misses a schema,
+//! and twice a second to see deletes.
 
 mod follower;
 mod shared;

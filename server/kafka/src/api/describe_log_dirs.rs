@@ -314,7 +314,6 @@ fn store_costs() -> Option<StoreCosts> {
         deleted_bytes: signed(costs.deleted_bytes),
         snapshot_bytes: signed(costs.snapshot_bytes),
         old_snapshot_bytes: signed(costs.old_snapshot_bytes),
-        ..StoreCosts::default()
     })
 }
 

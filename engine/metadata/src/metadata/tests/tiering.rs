@@ -27,31 +27,24 @@ fn command(image: &Image, word: &str) -> Command {
         let alterations = vec![Alteration { of, from, to }];
         Command::AlterConfigs(AlterConfigs { alterations, mode: Mode::Apply, max_groups: 0 })
     };
+    let topic = |configs, epoch| RestoredTopic {
+        name: "t".into(),
+        id: TopicId([number(0) as u8; 16]),
+        partitions: number(1) as u32,
+        replication_factor: 3,
+        configs,
+        leader_epoch: LeaderEpoch(epoch),
+    };
     Command::Tiering(match verb {
         "owner" => set(OWNER),
         "restoring" => set(RESTORING),
         "ordinary" => set("log.retention.ms"),
         "begin" => TieringCommand::BeginRestore { owner: value.into(), marker: "1".into() },
-        "topic" => TieringCommand::RestoreTopic(RestoredTopic {
-            name: "t".into(),
-            id: TopicId([number(0) as u8; 16]),
-            partitions: number(1) as u32,
-            replication_factor: 3,
-            configs: configs(ENABLE, "true"),
-            leader_epoch: LeaderEpoch(5),
-        }),
+        "topic" => TieringCommand::RestoreTopic(topic(configs(ENABLE, "true"), 5)),
         "copy" => {
             let configs = [restores::WRITER, (ENABLE, "true")].map(|(k, v)| (k.into(), v.into()));
-            let topic = RestoredTopic {
-                name: "t".into(),
-                id: TopicId([number(0) as u8; 16]),
-                partitions: number(1) as u32,
-                replication_factor: 3,
-                configs: Arc::new(configs.into()),
-                leader_epoch: LeaderEpoch(0),
-            };
             let origin = Restore { source: SOURCE, source_name: "s".into(), ..Restore::default() };
-            TieringCommand::BeginTopic(topic, origin.to_string())
+            TieringCommand::BeginTopic(topic(Arc::new(configs.into()), 0), origin.to_string())
         }
         "open" => TieringCommand::OpenTopic(FIRST.topic, vec![(restores::WRITER.0.into(), None)]),
         "ids" => {
