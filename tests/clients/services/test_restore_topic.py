@@ -162,7 +162,10 @@ def test_a_time_before_a_mistake(site):
     node.cli("config", "set", "topic", "events", "retention.ms=1")
     eventually(lambda: earliest(node, "events"), 3, "the start after the wrong retention")
     saved(node, "events")
+    has("".join(planned(node, "events")["changed"]), "restore with --as-of")
+    has(refused(node, *RESTORE, "events", moment), "with a free name")
     report = ask(node, *RESTORE, "events", moment, "--as=undone")
+    expect(report["lost"], [], "the losses")
     expect([values(node, "undone"), report["configs"]], [["a", "b"], {"retention.ms": "-1"}], "it")
 
     # A running producer creates a deleted topic again.

@@ -84,9 +84,13 @@ impl Earlier {
                  NEW for another copy",
                 origin.source_name
             )),
+            (false, None) if order.as_of_ms.is_some() || new != source => Err(format!(
+                "the name {new} is in use; pass --as NEW with a free name, or stop that topic's \
+                 clients and delete it first"
+            )),
             (false, None) => Err(format!(
-                "the name {new} is in use, perhaps because a running client has created the topic \
-                 again; pass --as NEW, or stop the clients and delete that topic first"
+                "the name {new} is in use; pass --as NEW. If the topic was deleted, a running \
+                 client may have created it again: stop the clients, and delete that one first"
             )),
         }
     }
@@ -211,7 +215,7 @@ mod tests {
             (true, false, 2, None, "Orphan"),
             (false, true, 1, Some(5), "Complete"),
             (false, true, 2, Some(5), "an earlier command has restored old"),
-            (false, false, 1, None, "a running client"),
+            (false, false, 1, Some(5), "with a free name"),
         ] {
             let mut records = vec![Record::Topic { name: "new".into(), id: ID }];
             let writer = config(ConfigResource::Topic, "new", NAME, Some(&RESTORE.to_owned()));

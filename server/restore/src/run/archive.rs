@@ -150,10 +150,28 @@ impl<'a> Archive<'a> {
         Ok(Ok(None))
     }
 
+    /// The advice for a time at which the partition had no backup.
+    pub(super) fn other_times(&self) -> String {
+        let Some(manifest) = &self.manifest else { return "give another time".to_owned() };
+        let (from, ended) = (manifest.restorable_from(), manifest.history.last_change());
+        if !manifest.is_ended() {
+            let began = time(manifest.history.generation.began);
+            return format!("give --as-of a time from {began} on, when its present copy began");
+        } else if ended <= from {
+            return "turn backups on, since the earlier ones have expired".to_owned();
+        }
+        let since = if from.0 > 0 { format!(" from {}", time(from)) } else { String::new() };
+        format!("give --as-of a time{since} up to {}", time(Timestamp(ended.0 - 1)))
+    }
+
     /// Fails, unless the operator accepts the loss.
     pub(super) fn accept(&self, why: Unresolved) -> Result<()> {
         let (bucket, name) = (Bucket(self.cx), format!("{}-{}", self.name, self.partition.index.0));
         let loss = format!("the history of {name}");
+        let advice = match why {
+            Unresolved::NotSaved => self.other_times(),
+            _ => "give another time".to_owned(),
+        };
         let cause = match why {
             Unresolved::Needs(keys) => return bucket.damaged(&keys.join(", "), None, &loss),
             Unresolved::Damaged(key, fault) => return bucket.damaged(&key, Some(fault), &loss),
@@ -162,7 +180,7 @@ impl<'a> Archive<'a> {
         };
         if !self.cx.order.skip_damaged {
             return Err(Error::Refused(format!(
-                "{cause}; give another time, or pass --skip-damaged to go on without its records"
+                "{cause}; {advice}, or pass --skip-damaged to go on without its records"
             )));
         }
         self.cx.report.borrow_mut().lost.insert(format!("all records of {name}: {cause}"));

@@ -60,6 +60,9 @@ impl<'a> Past<'a> {
             let since = known.unwrap_or(time);
             log.end =
                 self.cut(&log, &later, Timestamp(since.0.saturating_sub(SKEW_MS))..time).await?;
+            if log.end > saved_end {
+                log.saved = time;
+            }
         }
         log.objects.extend(later);
         let hash = select(&mut log);
@@ -93,8 +96,8 @@ impl<'a> Past<'a> {
         let Some(time) = time.filter(is_past) else {
             if manifest.is_ended() {
                 return Err(Error::Refused(format!(
-                    "the backups of {source_name} had been turned off; give an earlier time with \
-                     --as-of"
+                    "the backups of {source_name} had been turned off; {}",
+                    archive.other_times()
                 )));
             }
             let objects = self.source(&manifest.log).objects().await?;

@@ -303,14 +303,22 @@ fn report(cx: &Context, image: &Image, plan: Plan) -> TopicRestored {
         notes.changed.insert(format!("the replication factor is lowered to {replication_factor}"));
     }
     let as_of = origin.time.filter(|at| *at != origin.planned);
-    notes.lost.insert(match as_of {
+    notes.changed.insert(match as_of {
         Some(at) => format!(
-            "any records that were written after a partition's saved time and by {}, if they were \
-             never saved or their timestamps do not show that",
+            "of the records after a partition's saved time, only those are included whose \
+             timestamps show that they were written by {}",
             time(at)
         ),
-        None => "any records that were written to a partition after its saved time".to_owned(),
+        None => "any records that came after a partition's saved time are not included".to_owned(),
     });
+    if as_of.is_none() && topic.logs.iter().any(|log| log.start > Offset::ZERO) {
+        notes.changed.insert(format!(
+            "this last state lacks the records before its start offsets; if those were deleted by \
+             mistake, restore with --as-of and a time before that, which `corelog topic history \
+             {}` helps to find",
+            origin.source_name
+        ));
+    }
     TopicRestored {
         dry_run: cx.order.dry_run,
         name: topic.name().to_owned(),
