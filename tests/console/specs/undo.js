@@ -75,7 +75,7 @@ test("delete a topic, and restore it from the history", async () => {
   const on = await backedUp("--help");
   const page = await open("/topics?name=--help", { on });
   const deletion = await openAction(page, "Delete");
-  await see(deletion, "all 3 records", "keeps them for 3 d", "corelog topic restore -- --help");
+  await see(deletion, "all 3 records", "keeps them for 3 d", /topic restore --id=\S+\s--\s--help/);
   await screenshot(page, "undo-delete");
   await submit(deletion, { confirm: "--help" });
   const history = async () => (await on.cli(["topic", "history"])).topics;

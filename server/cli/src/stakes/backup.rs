@@ -14,6 +14,8 @@ pub(super) enum Backup {
     Unknown,
     /// The cluster makes none.
     Off,
+    /// It makes none any more, but the store still has the history of earlier ones.
+    Ended,
     /// It has no history, and so deletes them too.
     Follows,
     /// It keeps them. The time is null if the user may not see it.
@@ -37,10 +39,11 @@ impl Backup {
 
     /// `times` are the interval and the keep time, if the user may see the brokers' settings.
     fn judge(times: Option<[i64; 2]>, count: &Count, has_level: bool) -> Backup {
+        let off = if count.has_history { Backup::Ended } else { Backup::Off };
         match times {
-            Some([..=0, _]) => Backup::Off,
+            Some([..=0, _]) => off,
             None if count.saved.is_none() => Backup::Unknown,
-            None if !count.has_backups => Backup::Off,
+            None if !count.has_backups => off,
             Some([_, ..=0]) => Backup::Follows,
             _ if !has_level => Backup::Follows,
             _ => Backup::Kept { keep_ms: times.map(|[_, keep_ms]| keep_ms) },
@@ -65,6 +68,7 @@ mod tests {
     #[test]
     fn only_a_backup_with_a_history_keeps_deleted_records() {
         let seen = |has_backups| Count { saved: Some(0), has_backups, ..Count::default() };
+        let ended = Count { has_history: true, ..seen(false) };
         for (times, count, has_level, expected) in [
             (Some([-1, 9]), seen(true), true, Backup::Off),
             (Some([5, 9]), Count::default(), true, Backup::Kept { keep_ms: Some(9) }),
@@ -72,6 +76,8 @@ mod tests {
             (Some([5, 0]), seen(true), true, Backup::Follows),
             (None, Count::default(), true, Backup::Unknown),
             (None, seen(false), true, Backup::Off),
+            (None, ended, true, Backup::Ended),
+            (Some([-1, 9]), ended, true, Backup::Ended),
             (None, seen(true), true, Backup::Kept { keep_ms: None }),
         ] {
             assert_eq!(Backup::judge(times, &count, has_level), expected, "{times:?} {count:?}");

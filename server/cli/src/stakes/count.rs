@@ -28,6 +28,9 @@ pub(super) struct Count {
     /// Whether a leader reports that it makes backups.
     #[serde(skip)]
     pub(super) has_backups: bool,
+    /// Whether a leader reports that the store keeps a history.
+    #[serde(skip)]
+    pub(super) has_history: bool,
 }
 
 /// How `records` is to be read.
@@ -119,7 +122,8 @@ impl Count {
                 total: log.end - log.start,
                 saved: Some(saved_end.clamp(log.start, first) - log.start),
                 uncounted_partitions: 0,
-                has_backups: remote.is_some_and(|it| it.is_backup || it.unsaved_ms >= 0),
+                has_backups: remote.is_some_and(|it| it.unsaved_ms >= 0),
+                has_history: remote.is_some_and(|it| it.history_bytes > 0),
             });
         }
         let mut policies = configs.iter().filter(|one| one.name == "cleanup.policy");
@@ -141,6 +145,7 @@ impl Count {
         self.saved = self.saved.zip(other.saved).map(|(own, other)| own.saturating_add(other));
         self.uncounted_partitions += other.uncounted_partitions;
         self.has_backups |= other.has_backups;
+        self.has_history |= other.has_history;
     }
 }
 

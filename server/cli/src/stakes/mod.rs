@@ -88,7 +88,7 @@ impl Stakes {
             summary.push(words::SCHEMAS.to_owned());
         }
         let undo = match cut {
-            Cut::Topic => shell::command("topic restore", name, ""),
+            Cut::Topic => shell::command("topic restore", name, &format!("--id={}", topic.id)),
             _ => restore_beside(name),
         };
         Stakes::new(cluster, count, summary, undo)

@@ -79,6 +79,11 @@ pub(super) fn backup(backup: Backup, count: &Count) -> Vec<String> {
     let keep_ms = match backup {
         Backup::Unknown => return vec!["You may not see whether a backup has them.".to_owned()],
         Backup::Off => return vec!["No backup has them: they will be gone for good.".to_owned()],
+        Backup::Ended => {
+            let text = "Backups are off, so newer records will be gone for good. The store may \
+                        still have older ones: `corelog topic history` shows until when.";
+            return vec![text.to_owned()];
+        }
         Backup::Follows => {
             return vec!["The backup keeps no history: they will be gone for good.".to_owned()];
         }
