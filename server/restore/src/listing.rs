@@ -44,7 +44,7 @@ pub struct TopicHistory {
     pub partitions: u32,
     /// The earliest time that can be restored; null if no record is saved.
     pub from_ms: Option<i64>,
-    /// The time of its last upload. A live topic can be restored as of any later time too.
+    /// Its last upload, or else `from_ms`. A live topic with backups has any later time too.
     pub until_ms: Option<i64>,
     /// Of all its objects.
     pub bytes: u64,

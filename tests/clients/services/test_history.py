@@ -148,6 +148,11 @@ def test_ended_backups_and_unsaved_topics_are_reported(site):
     eventually(lambda: "stay for up to 72 h" in node.attempt("cluster", "status").stdout, True,
                "the note")
     eventually(lambda: "backups have ended" in str(rows(node, "saved")), True, "the topic's note")
+    (row,) = rows(node, "saved")
+    assert row["from_ms"] <= row["until_ms"], row
+    plan = ask(node, "topic", "restore", "saved", "--as", "copy", "--as-of", f"@{row['until_ms']}",
+               "--dry-run")
+    expect(plan["partitions"][0]["end_offset"], 1, "the end as of the last upload")
     assert holds(store, "saved-record")
 
 

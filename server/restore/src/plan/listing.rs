@@ -31,7 +31,14 @@ impl Extent {
         if manifest.stored_bytes() == 0 {
             return Extent::Empty;
         }
-        let until = if is_ended { history.last_change() } else { manifest.log.saved };
+        // The end of the backups is itself no time that can be restored.
+        let last = history.changes.iter().rfind(|one| one.before.start < one.before.end);
+        let paged_end = history.pages.last().map_or(history.from, |page| page.times[1]);
+        let until = match last {
+            _ if !is_ended => manifest.log.saved,
+            Some(change) => change.before.saved,
+            None => Timestamp(paged_end.0.saturating_sub(1)),
+        };
         let paged = history.pages.first().map(|page| page.times[0]);
         Extent::Saved {
             from: manifest.restorable_from(),
@@ -59,7 +66,7 @@ pub(crate) fn row(topic: &Known, extents: &[Extent]) -> TopicHistory {
     let mut earliest = i64::MAX;
     for extent in extents {
         if let Extent::Saved { from, first, until, bytes, history_bytes, .. } = *extent {
-            earliest = earliest.min(first.0);
+            earliest = earliest.min(first.0).min(until.0);
             row.from_ms = row.from_ms.max(Some(from.0));
             row.until_ms = row.until_ms.max(Some(until.0));
             row.bytes = row.bytes.saturating_add(bytes);
@@ -72,6 +79,8 @@ pub(crate) fn row(topic: &Known, extents: &[Extent]) -> TopicHistory {
         row.history_bytes = row.bytes;
     }
     row.notes = notes(topic, extents, row.until_ms.map(Timestamp));
+    // An idle topic's last upload may be older than its history.
+    row.until_ms = row.until_ms.max(row.from_ms);
     row
 }
 
@@ -124,6 +133,8 @@ mod tests {
         for (topic, extents, times, history_bytes, notes) in [
             (&live, [saved(0, 3, 8), saved(0, 2, 9)], Some((2, 9)), 2, &[][..]),
             (&live, [saved(5, 6, 8), saved(0, 2, 7)], Some((5, 8)), 2, &[]),
+            (&live, [saved(0, 9, 8), Extent::Empty], Some((8, 8)), 1, &[]),
+            (&gone, [saved(9, 8, 8); 2], Some((9, 9)), 20, &["00.008Z"]),
             (&live, [Extent::Empty, Extent::Damaged], None, 0, &["damaged: 1"]),
             (&gone, [saved(0, 3, 8), Extent::Empty], Some((3, 8)), 10, &["00.008Z", "tions: 1"]),
             (&brief, [Extent::Empty; 2], None, 0, &["none of its records", "before its configs"]),

@@ -162,6 +162,8 @@ fn stays(image: &Image, topics: &[Known]) -> Vec<String> {
     let copies = Vec::from_iter(copies.map(|one| &*one.name));
     let copies = (!copies.is_empty()).then(|| format!("the restored topics {}", some(&copies)));
     let always = [
+        "any deleted topic that was restored from it under another name: the store does not know \
+         its source, so find it with `corelog topic history`, and purge it too",
         "the topic's name and configs in snapshots of the metadata, and its groups' offsets",
         "the copies of mirrors, and the earlier versions in a versioned bucket",
     ];
