@@ -177,6 +177,16 @@ fn a_state_is_extended_only_by_objects_that_may_be_cut() {
 }
 
 #[test]
+fn the_first_complete_copy_is_not_forgotten() {
+    let mut world = World::new(1_000);
+    world.manifest.history.generation = Generation { reach: Offset(20), ..Generation::default() };
+    world.manifest.history.from = Timestamp(1);
+    (0..4).for_each(|_| world.step(0, 0));
+    assert_eq!(world.resolve(Timestamp(15)), Err(Unresolved::Before(Timestamp(20))));
+    assert_eq!(world.resolve(Timestamp(25)).unwrap().log.end, Offset(20));
+}
+
+#[test]
 fn a_manifest_grows_as_the_root_of_its_changes() {
     let mut world = World::new(0);
     for time in 1..=20_000 {

@@ -101,10 +101,13 @@ impl RemoteManifest {
         let since = history.time_before(history.changes.len().saturating_sub(1));
         let is_close = u64::try_from(time.ms_since(since)).is_ok_and(|ms| ms < spacing_ms)
             && !history.is_old_format;
+        // The first state of the history stays: its predecessor may be an incomplete copy.
+        let from = history.from;
         let absorbs = |last: &&mut Change| {
             let has_dropped = last.retired.until > last.before.start;
             (last.before.generation, last.keep_ms) == (change.before.generation, change.keep_ms)
                 && (since..=time).contains(&last.time)
+                && last.time > from
                 && (!drops || (has_dropped && log.start <= last.before.end))
         };
         match history.changes.last_mut().filter(|_| is_close).filter(absorbs) {
