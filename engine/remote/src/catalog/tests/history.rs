@@ -327,10 +327,12 @@ fn the_unfinished_purge_of_a_live_topic_does_not_destroy_its_later_deletion() {
         if purges_again {
             world.set("", &purge::key(id(0), 8), Some(&purge::value("0", false)));
         } else {
+            // A keeper that first reads its clock three days later would not trust it.
+            world.run(20);
             wait(&mut world, 3 * DAY);
         }
         world.run(20);
-        assert!(!is_kept(&world, 0));
+        assert!(!is_kept(&world, 0), "{purges_again}");
         assert_eq!((purge::all(&world.image).count(), world.status()), (0, HEALTHY));
     }
 }
