@@ -112,8 +112,12 @@ def test_a_deleted_topic(site):
     has(refused(node, *RESTORE, "orders"), "in use", "--as NEW")
     node.cli("topic", "delete", "orders", "--yes")
 
-    for right in ("alter", "describe"):
+    node.allow("alice", "--cluster", "--operation", "describe")
+    has(refused(node, "topic", "history", "orders", user="alice"), "DESCRIBE_CONFIGS")
+    has(refused(node, "topic", "purge", "orders", "--yes", user="alice"), "ALTER")
+    for right in ("alter", "describe-configs"):
         node.allow("alice", "--cluster", "--operation", right)
+    has(node.cli("topic", "history", "orders", user="alice"), old)
     has(refused(node, *RESTORE, "orders", user="alice"), "needs ALTER and ALTER_CONFIGS")
     for flags, cause in ((["never"], "no topic never"), (["orders", "--as=a/b"], "no topic's name"),
                          (["orders", "--as-of=2001-01-01"], "2001-01-01"),

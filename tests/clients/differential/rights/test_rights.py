@@ -38,11 +38,12 @@ CONTROLLER = SECURITY | {
 }
 # A broker's handler does not ask for it: it is for the loggers of a controller.
 CONTROLLER_ONLY = {("IncrementalAlterConfigs", ("ClusterAction", "Cluster"))}
-# For tagged fields that Kafka lacks. Tests of verify, activity, mirrors and tiering cover them.
+# For tagged fields that Kafka lacks. Tests of verify, activity, mirrors and restores cover them.
 CORELOG_ONLY = {
     ("DescribeLogDirs", right)
     for right in (("Read", "Topic"), ("Describe", "Topic"), ("Describe", "Group"),
-                  ("Alter", "Cluster"), ("AlterConfigs", "Cluster"), ("ClusterAction", "Cluster"))
+                  ("Alter", "Cluster"), ("AlterConfigs", "Cluster"), ("ClusterAction", "Cluster"),
+                  ("DescribeConfigs", "Cluster"))
 }
 # For a group's dead-letter topic, which Kafka does not check. The tests of redrives cover it.
 CORELOG_ONLY |= {(api, ("Write", "Topic")) for api in ("AlterConfigs", "IncrementalAlterConfigs")}
