@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use corelog_core::id::{Instant, Offset, ProducerEpoch, ProducerId, ShardId, Timestamp};
 use corelog_core::io::request::{
-    Append, DeletedRange, Fetch, FetchPart, Fetched, Reply, Request, Target,
+    Append, AppendError, DeletedRange, Fetch, FetchPart, Fetched, Reply, Request, Target,
 };
 use corelog_core::log::Isolation;
 use corelog_core::producer::Decision;
@@ -65,6 +65,8 @@ struct World {
     open: [Option<(ProducerEpoch, i32)>; WRITERS],
     /// The epoch of each writer's last transaction: each has one of its own.
     epochs: [ProducerEpoch; WRITERS],
+    /// A rescan forgets a writer whose records are all deleted. That writer must retry once.
+    was_rescanned: bool,
 }
 
 impl World {
@@ -78,10 +80,12 @@ impl World {
             ("delete.retention.ms", "60000"),
         ];
         broker.create_with(PARTITIONS as i32, &configs);
-        World { broker, open: [None; WRITERS], epochs: [ProducerEpoch(0); WRITERS] }
+        let epochs = [ProducerEpoch(0); WRITERS];
+        World { broker, open: [None; WRITERS], epochs, was_rescanned: false }
     }
 
     fn take(&mut self, step: Step) {
+        self.was_rescanned |= matches!(step, Step::Rescan);
         match step {
             Step::Write(writer, key) => self.write(writer, key),
             Step::End(writer, end) => {
@@ -149,10 +153,15 @@ impl World {
         let header = BatchHeader::parse(&batch).expect("a batch");
         let decided = Decision::trusted();
         let append = Append { decided, ..Append::new(partition(index()), header, batch) };
-        match self.broker.ask(Request::Produce(vec![append])) {
-            Some(Reply::Produce(parts)) => drop(parts[0].as_ref().expect("appended")),
+        let mut send = || match self.broker.ask(Request::Produce(vec![append.clone()])) {
+            Some(Reply::Produce(mut parts)) => parts.remove(0),
             other => panic!("an append is answered {other:?}"),
-        }
+        };
+        let result = match send() {
+            Err(AppendError::Unconfirmed) if self.was_rescanned => send(),
+            result => result,
+        };
+        result.expect("appended");
     }
 
     /// The first offset that can be read, and the one behind the last.
@@ -340,6 +349,22 @@ fn a_reused_journal_starts_without_its_manifest() {
         Write(1, 0), Plain(4), End(1, Aborted), Write(2, 5), Write(0, 1), End(2, Aborted),
         Write(1, 2), Plain(4), Write(2, 3), Plain(4), Write(0, 5), Write(1, 0), Wait(90000),
         Plain(4), Rescan,
+    ];
+    let mut world = World::new("delete");
+    for step in steps {
+        world.take(step);
+        world.check();
+    }
+}
+
+#[test]
+fn a_writer_that_a_rescan_has_forgotten_goes_on() {
+    use Step::{Delete, Plain, Rescan, Write};
+    #[rustfmt::skip]
+    let steps = [
+        Plain(0), Plain(0), Write(0, 0), Write(0, 0), Write(0, 0), Write(0, 0), Write(1, 0),
+        Write(2, 0), Plain(0), Write(0, 0), Write(0, 0), Write(0, 0), Write(2, 0), Write(0, 0),
+        Delete(15), Write(2, 0), Delete(39), Rescan, Write(1, 0),
     ];
     let mut world = World::new("delete");
     for step in steps {
