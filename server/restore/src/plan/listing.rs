@@ -36,7 +36,12 @@ impl Extent {
         let paged_end = history.pages.last().map_or(history.from, |page| page.times[1]);
         let until = match last {
             _ if !is_ended => manifest.log.saved,
-            Some(change) => change.before.saved,
+            // An upload is listed a little after the time up to which it has the records.
+            Some(change) => {
+                let earlier = history.changes.iter().take_while(|one| one.time < change.time);
+                let listing = earlier.filter(|one| one.before.end < change.before.end);
+                listing.map(|one| one.time).fold(change.before.saved, Timestamp::max)
+            }
             None => Timestamp(paged_end.0.saturating_sub(1)),
         };
         let paged = history.pages.first().map(|page| page.times[0]);
