@@ -15,6 +15,7 @@ use corelog_wire::text::Str;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::client::Client;
+use crate::client_list;
 use crate::cost::Cost;
 use crate::response::ResponseHeader;
 use corelog_metrics::shard::RequestMeter;
@@ -37,7 +38,8 @@ impl UndecodedRequest {
         let UndecodedRequest { broker, client, header, body } = self;
         broker.shard.label_task(R::API.name());
         let client_id = client.id(&header.client_id);
-        let meter = client.meter.begin(R::API, &client_id);
+        let key = || client_list::key(&broker, &client, &client_id);
+        let meter = client.meter.begin(R::API, &client_id, key);
         let decoder = Decoder {
             version: header.version,
             client_id: header.client_id,

@@ -20,6 +20,7 @@ use crate::quotas::throttle::Throttle;
 use crate::share_sessions::OwnedSessions;
 use corelog_config::broker::Config;
 use corelog_config::listener::Listener;
+use corelog_metrics::clients::MovedLink;
 use corelog_metrics::shard::ConnectionMeter;
 
 /// Who the client is, and the address that it is to connect to.
@@ -76,6 +77,7 @@ pub(crate) struct MovedClient {
     id: Arc<str>,
     software: Arc<str>,
     affinity: Option<Affinity>,
+    link: MovedLink,
 }
 
 impl Client {
@@ -163,6 +165,7 @@ impl Client {
             id,
             software,
             affinity,
+            meter,
             // These move by themselves.
             throttle: _,
             fetch_session: _,
@@ -176,20 +179,20 @@ impl Client {
             host: _,
             peer: _,
             liveness: _,
-            meter: _,
             follower_session: _,
         } = self;
         let (id, software) = (id.take(), software.take());
         let (refusals, late_requests) = (refusals.take(), late_requests.take());
         let (principal, affinity) = (principal.borrow().clone(), affinity.take());
-        let actor = actor.clone();
-        MovedClient { principal, actor, late_requests, refusals, id, software, affinity }
+        let (actor, link) = (actor.clone(), meter.take_moved());
+        MovedClient { principal, actor, late_requests, refusals, id, software, affinity, link }
     }
 
     /// Continues with that state.
     pub(crate) fn with_moved(self, moved: MovedClient) -> Client {
-        let MovedClient { principal, actor, late_requests, refusals, id, software, affinity } =
+        let MovedClient { principal, actor, late_requests, refusals, id, software, affinity, link } =
             moved;
+        self.meter.adopt(link);
         let (id, software) = (id.into(), software.into());
         let (refusals, affinity) = (refusals.into(), affinity.into());
         Client {
@@ -220,6 +223,7 @@ impl Client {
 
     pub(crate) fn set_software(&self, name: &str, version: &str) {
         *self.software.borrow_mut() = format!("{name} {version}").into();
+        self.meter.renamed();
     }
 }
 

@@ -21,6 +21,7 @@ mod call;
 mod certificates;
 mod changes;
 mod client;
+mod client_list;
 mod cluster_view;
 mod config_changes;
 mod config_resource;

@@ -364,7 +364,7 @@ impl Session for ClientConnection {
 
     fn muted_ms(&self) -> Result<u64, Close> {
         self.authentication.check()?;
-        self.client.throttle.muted_ms()
+        self.client.throttle.muted_ms().inspect(|ms| self.client.meter.muted(*ms))
     }
 
     fn payer(&self) -> Payer {

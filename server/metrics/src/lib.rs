@@ -10,6 +10,7 @@
 
 pub mod activity;
 pub mod audit;
+pub mod clients;
 pub mod collect;
 pub mod histogram;
 mod label;

@@ -1,6 +1,7 @@
 //! How the control thread asks shards: a queue of questions to each, and a task there that answers.
 
 mod certificates;
+mod clients;
 mod engine;
 mod findings;
 mod ping;
@@ -27,6 +28,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
 use super::activity::Activity;
+use super::clients::{ClientKey, Filter, Page};
 use super::histogram::Histogram;
 use super::mirrors::{MirrorSurvey, Mirrors};
 use super::report::{Check, Problem};
@@ -52,6 +54,8 @@ pub(super) enum Question {
     Snapshot(oneshot::Sender<Snapshot>),
     Image(oneshot::Sender<Arc<Image>>),
     Clients(oneshot::Sender<Vec<(Arc<str>, Counts)>>),
+    /// The clients behind this one.
+    Roster(Arc<Filter>, Option<Arc<ClientKey>>, oneshot::Sender<Page>),
     /// The topics behind this one, [`TOPICS`] at most.
     Topics(Option<TopicId>, oneshot::Sender<Vec<(TopicId, Counts)>>),
     /// Several at once: waking a shard costs it more than most requests do.

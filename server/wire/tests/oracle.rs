@@ -91,6 +91,7 @@ const OURS: &[&str] = &[
     "replica_memory_bytes",
     "purged_offset",
     "include_findings",
+    "clients",
     "mirrors",
     "reserved_bytes",
     "core",

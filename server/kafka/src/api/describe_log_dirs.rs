@@ -31,7 +31,7 @@ use crate::call::Call;
 use crate::cost::{Cost, ExtraMemory};
 use crate::share::queues;
 use crate::{
-    activity, autopilot, findings, mirror_query, restore, tiering_commands, topics, verification,
+    activity, autopilot, client_list, findings, mirror_query, restore, tiering_commands, topics, verification,
 };
 
 /// Memory for a partition: in the response, twice if it moves, and to the engine and back.
@@ -100,6 +100,9 @@ impl Handler for DescribeLogDirsRequest {
         }
         if let Some(order) = self.restore.take_if(|_| !wants_logs) {
             return Box::pin(restore::answer(call, order)).await;
+        }
+        if let Some(query) = self.clients.take_if(|_| !wants_logs) {
+            return Box::pin(client_list::answer(call, query)).await;
         }
         describe(self, call).await
     }

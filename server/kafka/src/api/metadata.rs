@@ -91,10 +91,17 @@ impl Handler for MetadataRequest {
             false => create(&call, missing).await,
         };
         let leaders = Leadership::of(&call).await;
-        match is_short && leaders.image.partition_count() <= QUICK {
-            true => call.respond(query.answer(&leaders, &failures)).await,
-            false => call.respond_offloaded(move || query.answer(&leaders, &failures)).await,
-        }
+        let is_quick = is_short && leaders.image.partition_count() <= QUICK;
+        let is_named = query.request.topics.as_ref().is_some_and(|topics| !topics.is_empty());
+        let answer = move || query.answer(&leaders, &failures);
+        let (call, response) = match (is_quick, is_short && is_named) {
+            (true, _) => (call, answer()),
+            (false, true) => call.offload(answer).await,
+            (false, false) => return call.respond_offloaded(answer).await,
+        };
+        // A client that is denied a topic, or misspells it, gets no further than this.
+        response.topics.iter().for_each(|topic| call.meter.answered(topic.error_code));
+        call.respond(response).await
     }
 }
 

@@ -114,6 +114,7 @@ impl<R: Handler> Dispatch for R {
             if let Some(denial) = R::DENIAL
                 && let Err(error) = denial.check(&call, &request)
             {
+                call.meter.answered(error.code);
                 let (version, refuse) = (call.header.version, denial.refuse);
                 let response = move || refuse(request, version, error);
                 return Box::pin(call.respond_offloaded(response)).await;

@@ -3,7 +3,8 @@
 use corelog_core::acl::Operation;
 use corelog_core::connection::late_requests::Verdict;
 use corelog_core::group::name::Generation;
-use corelog_core::group::request::CommitRequest;
+use corelog_core::group::request::{CommitOffset, CommitRequest};
+use corelog_core::id::TopicId;
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::offset_commit::{
@@ -13,6 +14,7 @@ use corelog_wire::messages::offset_commit::{
 
 use crate::api::Handler;
 use crate::authorization::Denial;
+use crate::broker::AT_ONCE;
 use crate::call::Call;
 use crate::offsets::{self, RequestedOffset};
 use crate::{groups, mirror_rules, translate};
@@ -36,6 +38,9 @@ impl Handler for OffsetCommitRequest {
             call.client.count_traffic(&call.broker.shard, partition, 0);
         }
         let response = commit(&call, self, verdict != Verdict::Serve).await;
+        let mut results = response.topics.iter().flat_map(|topic| &topic.partitions).take(AT_ONCE);
+        let failed = results.find(|partition| partition.error_code != ErrorCode::None);
+        failed.into_iter().for_each(|partition| call.meter.answered(partition.error_code));
         call.respond(response).await
     }
 }
@@ -80,6 +85,7 @@ async fn commit(
     if wanted.is_empty() {
         return response(answer);
     }
+    call.meter.committed(wanted.iter().filter_map(counted));
     let commit = CommitRequest {
         group: (*request.group_id).into(),
         member: (*request.member_id).into(),
@@ -96,6 +102,10 @@ async fn commit(
         answer[at].partitions[nth].error_code = translate::group_result(result);
     }
     response(answer)
+}
+
+fn counted(offset: &CommitOffset) -> Option<((TopicId, i32), i64)> {
+    Some(((offset.topic_id?, offset.partition), offset.offset.0))
 }
 
 fn requested(partition: &OffsetCommitRequestPartition) -> RequestedOffset<'_> {

@@ -261,6 +261,7 @@ impl Draft {
             self.changed.push(Entry { is_due: false, ..entry });
         }
         if acquired.ranges.is_empty() {
+            call.meter.polled(at.topic);
             if entry.is_due || self.is_full {
                 self.row(entry.key);
             }

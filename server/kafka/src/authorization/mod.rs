@@ -10,7 +10,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-use corelog_core::acl::{CLUSTER, ResourceType};
+use corelog_core::acl::{CLUSTER, Operation, ResourceType};
 use corelog_wire::api::Request;
 
 use crate::call::Call;
@@ -42,7 +42,13 @@ impl<R: Request> Denial<R> {
         if table::row(R::API).request.iter().any(|(_, kind)| *kind == ResourceType::Group) {
             mirror_rules::check_group(call, name_of(ResourceType::Group))?;
         }
-        if call.has_authorizer() { call.access().check_request(name_of) } else { Ok(()) }
+        if call.has_authorizer() {
+            call.access().check_request(name_of)?;
+        }
+        if table::row(R::API).request.contains(&(Operation::Read, ResourceType::Group)) {
+            call.meter.used_group(name_of(ResourceType::Group));
+        }
+        Ok(())
     }
 
     /// Whether the table has rights for a whole request of the API.

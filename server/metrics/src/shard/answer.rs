@@ -47,7 +47,7 @@ fn answer(
     question: Question,
     submitted: &mut Submitted,
 ) {
-    let ShardCounters { shard, totals, topics, clients } = counters;
+    let ShardCounters { shard, totals, topics, clients, roster } = counters;
     shard.label_task("metrics");
     match question {
         Question::Ping(asker) => asker.send(()).unwrap_or_default(),
@@ -57,6 +57,9 @@ fn answer(
         }
         Question::Image(asker) => drop(asker.send(shard.image())),
         Question::Clients(asker) => drop(asker.send(clients.borrow().all())),
+        Question::Roster(filter, last, asker) => {
+            drop(asker.send(roster.borrow().page(&filter, last.as_deref(), shard.instant())));
+        }
         Question::Topics(last, asker) => drop(asker.send(topics.borrow().page(last))),
         Question::Engine(requests, asker) => {
             let pending = requests.into_iter().map(|request| shard.submit(request)).collect();

@@ -12,6 +12,7 @@ use corelog_drive::ShardHandle;
 
 use super::clients::ClientCounters;
 use super::topics::TopicCounters;
+use crate::clients::Roster;
 use crate::monitor::Totals;
 use crate::shares::GroupTotals;
 
@@ -21,14 +22,15 @@ pub struct ShardCounters {
     pub(super) totals: RefCell<Totals>,
     pub(super) topics: RefCell<TopicCounters>,
     pub(super) clients: RefCell<ClientCounters>,
+    pub(super) roster: RefCell<Roster>,
 }
 
 impl ShardCounters {
     pub fn new(shard: ShardHandle, max_share_groups: usize) -> Rc<ShardCounters> {
-        let (topics, clients) = Default::default();
+        let (topics, clients, roster) = Default::default();
         let shares = GroupTotals::new(max_share_groups);
         let totals = RefCell::new(Totals { shares, ..Totals::default() });
-        Rc::new(ShardCounters { shard, totals, topics, clients })
+        Rc::new(ShardCounters { shard, totals, topics, clients, roster })
     }
 
     /// Notes what the core tells once, and cannot be asked for.

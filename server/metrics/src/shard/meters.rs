@@ -1,6 +1,6 @@
 //! What connections and requests count with. Each counts its own end when it is dropped.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -12,6 +12,7 @@ use corelog_wire::error_code::ErrorCode;
 
 use super::clients::SharedCounts;
 use super::counters::ShardCounters;
+use crate::clients::{ClientKey, Link, MovedLink};
 use crate::monitor::LoginEvent;
 use crate::shares::{Acknowledged, ShareTotals};
 use crate::traffic::Counts;
@@ -22,6 +23,9 @@ pub struct ConnectionMeter {
     listener: Arc<str>,
     /// The client id of its last request, so that the next need not look it up.
     client: RefCell<Option<(Arc<str>, SharedCounts)>>,
+    link: Rc<RefCell<Link>>,
+    /// Whether the link has the client's current names.
+    is_identified: Cell<bool>,
 }
 
 impl ConnectionMeter {
@@ -39,7 +43,33 @@ impl ConnectionMeter {
     fn open(counters: &Rc<ShardCounters>, listener: &str) -> ConnectionMeter {
         let (mut totals, listener) = (counters.totals.borrow_mut(), Arc::<str>::from(listener));
         *totals.connections.entry(listener.clone()).or_default() += 1;
-        ConnectionMeter { counters: counters.clone(), listener, client: RefCell::default() }
+        let link = Rc::new(Link::new(counters.shard.instant()).into());
+        let (client, is_identified) = Default::default();
+        ConnectionMeter { counters: counters.clone(), listener, client, link, is_identified }
+    }
+
+    /// Takes the state of a connection that leaves this shard.
+    pub fn take_moved(&self) -> MovedLink {
+        let ShardCounters { shard, roster, .. } = &*self.counters;
+        self.link.borrow_mut().take_moved(&mut roster.borrow_mut(), shard.instant())
+    }
+
+    /// Continues with that state.
+    pub fn adopt(&self, moved: MovedLink) {
+        let ShardCounters { shard, roster, .. } = &*self.counters;
+        self.link.borrow_mut().adopt(&mut roster.borrow_mut(), moved, shard.instant());
+    }
+
+    /// The client has named its library.
+    pub fn renamed(&self) {
+        self.is_identified.set(false);
+    }
+
+    /// The connection is not read for so long.
+    pub fn muted(&self, ms: u64) {
+        if ms > 0 {
+            self.link.borrow_mut().muted(self.counters.shard.instant(), ms);
+        }
     }
 
     /// Counts an event of its authentication.
@@ -48,16 +78,28 @@ impl ConnectionMeter {
         *logins.entry((event, self.listener.clone())).or_default() += 1;
     }
 
-    /// A request begins.
-    pub fn begin(&self, api: ApiKey, client_id: &Arc<str>) -> RequestMeter {
+    /// A request begins. `key` is called only if the client's names may have changed.
+    pub fn begin(
+        &self,
+        api: ApiKey,
+        client_id: &Arc<str>,
+        key: impl FnOnce() -> ClientKey,
+    ) -> RequestMeter {
         let counters = self.counters.clone();
         let mut last = self.client.borrow_mut();
         last.take_if(|(id, _)| !Arc::ptr_eq(id, client_id));
+        self.is_identified.set(self.is_identified.get() && last.is_some());
         let look_up = || (client_id.clone(), counters.clients.borrow_mut().of(client_id));
         let client = last.get_or_insert_with(look_up).1.clone();
         client.borrow_mut().requests += 1;
         counters.totals.borrow_mut().counts.requests += 1;
-        RequestMeter { began: counters.shard.instant(), counters, client, api }
+        let (began, mut link) = (counters.shard.instant(), self.link.borrow_mut());
+        // ApiVersions precedes the login, and brings the library's name.
+        if api != ApiKey::ApiVersions && !self.is_identified.replace(true) {
+            link.identify(&mut counters.roster.borrow_mut(), Arc::new(key()), began);
+        }
+        link.request(api, began);
+        RequestMeter { began, counters, client, link: self.link.clone(), api }
     }
 }
 
@@ -66,6 +108,8 @@ impl Drop for ConnectionMeter {
         if let Some(open) = self.counters.totals.borrow_mut().connections.get_mut(&self.listener) {
             *open -= 1;
         }
+        let ShardCounters { shard, roster, .. } = &*self.counters;
+        self.link.borrow_mut().close(&mut roster.borrow_mut(), shard.instant());
     }
 }
 
@@ -88,6 +132,7 @@ impl Batch {
 pub struct RequestMeter {
     counters: Rc<ShardCounters>,
     client: SharedCounts,
+    link: Rc<RefCell<Link>>,
     api: ApiKey,
     began: Instant,
 }
@@ -110,16 +155,41 @@ impl RequestMeter {
         let (bytes_in, records_in) = (batch.bytes.into(), batch.records.into());
         let more = Counts { bytes_in, records_in, batches_in: 1, ..Counts::default() };
         self.add(Some(batch.topic), more);
+        self.link.borrow_mut().produced(self.began, batch.topic, batch.bytes, batch.records);
     }
 
     /// Batches of a mirror were appended.
     pub fn copied(&self, topic: TopicId, bytes_in: u64, records_in: u64, batches_in: u64) {
         self.add(Some(topic), Counts { bytes_in, records_in, batches_in, ..Counts::default() });
+        self.link.borrow_mut().wrote(self.began, topic, [bytes_in, records_in, batches_in]);
     }
 
     /// So many bytes were read of a partition.
     pub fn fetched(&self, topic: TopicId, bytes_out: u64) {
         self.add(Some(topic), Counts { bytes_out, reads: 1, ..Counts::default() });
+        self.link.borrow().fetched(self.began, topic, bytes_out);
+    }
+
+    /// A share fetch has found no records in a partition.
+    pub fn polled(&self, topic: TopicId) {
+        self.link.borrow().fetched(self.began, topic, 0);
+    }
+
+    /// The client acts in a group.
+    pub fn used_group(&self, group: &str) {
+        self.link.borrow().used_group(self.began, group);
+    }
+
+    /// The client commits these offsets, by topic and partition.
+    pub fn committed(&self, offsets: impl Iterator<Item = ((TopicId, i32), i64)>) {
+        self.link.borrow_mut().committed(self.began, offsets);
+    }
+
+    /// The result of something other than a write or a read. An error counts for the client.
+    pub fn answered(&self, result: ErrorCode) {
+        if result != ErrorCode::None {
+            self.link.borrow().failed(self.began, self.api, None, result);
+        }
     }
 
     /// A member of a share group is sent these records of a partition.
@@ -149,6 +219,7 @@ impl RequestMeter {
     pub fn unacknowledged(&self, error: ErrorCode) {
         let errors = &mut self.counters.totals.borrow_mut().errors;
         *errors.entry((ApiKey::ShareAcknowledge, error)).or_default() += 1;
+        self.answered(error);
     }
 
     /// A follower has read so many bytes of a partition.
@@ -164,6 +235,7 @@ impl RequestMeter {
             _ => Counts { reads: 1, failed_reads: 1, ..Counts::default() },
         };
         self.add(topic, more);
+        self.link.borrow().failed(self.began, self.api, topic, error);
     }
 
     /// A batch is refused because a record names no schema of the topic's subject.

@@ -5,6 +5,7 @@ use bytes::Bytes;
 use crate::error_code::ErrorCode;
 use crate::messages::activity::{ActivityQuery, BrokerActivity};
 use crate::messages::autopilot::AutopilotState;
+use crate::messages::clients::{ClientQuery, ClientReport};
 use crate::messages::queues::{QueueQuery, QueueReport};
 use crate::messages::shared::NodeFinding;
 use crate::text::Str;
@@ -28,6 +29,7 @@ messages! {
         // A command for tiered storage, which the broker passes to its controller.
         10_020 => tiering: Option<Bytes> [2..],
         10_120 => include_autopilot: bool [2..],
+        10_152 => clients: Option<ClientQuery> [2..],
     }
 
     /// Corelog's own: offsets of a replica that the broker is to read from the device.
@@ -74,6 +76,7 @@ messages! {
         10_020 => tiering: Option<Str> [2..],
         10_120 => autopilot: Option<AutopilotState> [2..],
         10_140 => store: Option<StoreCosts> [2..],
+        10_152 => clients: Option<ClientReport> [2..],
     }
 
     /// Corelog's own, from the keeper: what the object store has besides live topics.

@@ -21,6 +21,7 @@ pub mod assign_replicas_to_dirs;
 pub mod autopilot;
 pub mod broker_heartbeat;
 pub mod broker_registration;
+pub mod clients;
 pub mod consumer_group_describe;
 pub mod consumer_group_heartbeat;
 pub mod create_partitions;
