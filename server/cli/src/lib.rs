@@ -41,6 +41,7 @@ mod unread;
 
 mod acl;
 mod bench;
+mod clients;
 mod cluster;
 mod connect;
 mod consume;
@@ -126,6 +127,9 @@ enum Command {
     /// List, describe, delete and reset groups; send dead letters back.
     #[command(subcommand)]
     Group(group::GroupCommand),
+    /// List the clients with their rates, topics and harmful habits.
+    #[command(subcommand)]
+    Client(clients::ClientCommand),
     /// List, describe and abort transactions.
     #[command(subcommand)]
     Transaction(transaction::TransactionCommand),
@@ -243,6 +247,7 @@ fn execute(command: Command) -> Result<ExitCode, Failure> {
         Command::Feature(command) => feature::run(command),
         Command::Topic(command) => topic::run(command),
         Command::Group(command) => group::run(command),
+        Command::Client(command) => clients::run(&command),
         Command::Transaction(command) => transaction::run(command),
         Command::Acl(command) => return acl::run(command),
         Command::User(command) => user::run(command),

@@ -18,6 +18,7 @@ const RIGHTS: &[(&str, [&str; 4])] = &[
     ("acl list", ["", "", "", "DESCRIBE"]),
     ("acl explain", ["", "", "", "DESCRIBE"]),
     ("acl", ["", "", "", "ALTER"]),
+    ("client list", ["DESCRIBE", "", "", "DESCRIBE"]),
     ("cluster activity", ["DESCRIBE", "", "", "DESCRIBE"]),
     ("cluster add-voter", ["", "", "", "ALTER"]),
     ("cluster autopilot", ["", "", "", "DESCRIBE, and to pause or resume ALTER_CONFIGS,"]),

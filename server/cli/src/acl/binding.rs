@@ -46,7 +46,7 @@ fn acl(resource: &DescribeAclsResource, entry: &AclDescription) -> Option<Acl> {
 }
 
 /// A name without a type is a user's.
-pub(super) fn principal(text: &str) -> Result<String, &'static str> {
+pub(crate) fn principal(text: &str) -> Result<String, &'static str> {
     match text.split_once(':') {
         None if !text.is_empty() => Ok(format!("User:{text}")),
         Some((kind, name)) if !kind.is_empty() && !name.is_empty() => Ok(text.to_owned()),

@@ -14,6 +14,7 @@ use corelog_wire::error_code::ErrorCode;
 use crate::client::{ClientArguments, Cluster, connect};
 use crate::failure::Failure;
 use crate::output::print;
+pub(crate) use binding::principal;
 use binding::{Listing, describe};
 use selection::Selection;
 

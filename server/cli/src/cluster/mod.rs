@@ -7,6 +7,7 @@ mod balance;
 pub(super) mod configs;
 mod decommission;
 mod drain;
+pub(super) mod each_broker;
 mod elect;
 #[cfg(test)]
 mod fixture;

@@ -32,6 +32,7 @@ pub(super) const ALLOWED: &[Row] = {
         ("acl explain", Reads, &["host"]),
         ("acl list", Reads, &[ACLS]),
         ("acl remove", Changes, &[ACLS, "yes dry-run"]),
+        ("client list", Reads, &["topic group principal client-id address habits nodes sort rows"]),
         ("cluster activity", Reads, &["since topic rows no-rates no-history"]),
         ("cluster autopilot", Access::ChangesWith(&["action"]), &["rows"]),
         ("cluster balance", Changes, &["dry-run throttle cancel"]),

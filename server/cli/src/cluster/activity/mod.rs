@@ -9,8 +9,8 @@ mod topics;
 use clap::Args;
 use corelog_wire::messages::activity::ActivityQuery;
 
-use super::survey::first_to_respond;
-use crate::client::{ClientArguments, topics_at};
+use super::each_broker;
+use crate::client::ClientArguments;
 use crate::failure::Failure;
 use crate::output::print;
 use page::Page;
@@ -43,14 +43,7 @@ pub(crate) struct ActivityArguments {
 
 pub(super) fn run(arguments: &ActivityArguments) -> Result<(), Failure> {
     let ActivityArguments { since, no_history, no_rates, topic, rows, client } = arguments;
-    let mut node = first_to_respond(&client.bootstrap)?;
-    if let Some(name) = topic
-        && topics_at(&mut node, Some(&[name.as_str()]))?.is_empty()
-    {
-        return Err(Failure::Declined(format!(
-            "there is no topic `{name}` that you may describe; `corelog topic list` shows them"
-        )));
-    }
+    let mut node = each_broker::open_about(&client.bootstrap, topic.as_deref())?;
     let query = ActivityQuery {
         since_ms: if *no_history { i64::MAX } else { since.unwrap_or(0) },
         include_rates: !no_rates,
