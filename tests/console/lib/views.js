@@ -21,6 +21,7 @@ export const VIEWS = {
     ["records", "/records?topic=orders", "customer-1"],
     ["records-avro", "/records?topic=payments", "EUR"],
   ],
+  clients: [["clients", "/clients", "User:admin"]],
   groups: [
     ["groups", "/groups", "fulfilment"],
     ["group", "/groups?name=billing", "payments"],

@@ -85,6 +85,7 @@ test.long("looks/nodes", () => looks("nodes"));
 test.long("looks/mirrors", () => looks("mirrors"));
 test.long("looks/topics", () => looks("topics"));
 test.long("looks/records", () => looks("records"));
+test.long("looks/clients", () => looks("clients"));
 test.long("looks/groups", () => looks("groups"));
 test.long("looks/transactions", () => looks("transactions"));
 test.long("looks/schemas", () => looks("schemas"));

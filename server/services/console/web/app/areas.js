@@ -16,6 +16,7 @@ export const AREAS = [
   { id: "topics", path: "/topics", label: "Topics", section: "Data" },
   { id: "records", path: "/records", label: "Records", section: "Data" },
   { id: "schemas", path: "/schemas", label: "Schemas", section: "Data" },
+  { id: "clients", path: "/clients", label: "Clients", section: "Clients" },
   { id: "groups", path: "/groups", label: "Groups", section: "Clients" },
   { id: "transactions", path: "/transactions", label: "Transactions", section: "Clients" },
   { id: "connect", path: "/connect", label: "Connect", section: "Clients" },

@@ -17,6 +17,7 @@ const PATHS = {
   mirrors: "M12 3v18M8 7v10H2zM16 7v10h6z",
   topics: "M12 3l9 5-9 5-9-5zM3 12l9 5 9-5M3 16l9 5 9-5",
   records: "M9 6h12M9 12h12M9 18h12M4 6h1M4 12h1M4 18h1",
+  clients: `${box(3, 4, 18, 12)}M8 20h8M12 16v4`,
   groups: `${circle(9, 8, 3.5)}M2.5 20c0-8 13-8 13 0M16 4.5c4 1 4 6 0 7M18 14.5q3.5 1.5 3.5 5.5`,
   transactions: "M4 8h16l-4-4M20 16H4l4 4",
   schemas: "M9 4C4 4 9 12 4 12c5 0 0 8 5 8M15 4c5 0 0 8 5 8-5 0 0 8-5 8",

@@ -7,6 +7,7 @@ import { html } from "../../lib/html.js";
 import { href, paths } from "../../lib/router.js";
 import { Badge, Button, Empty, Loaded, Page, Stat, Stats, Tabs, useTab } from "../../ui/index.js";
 import { RemoteStat } from "../../ui/remote.js";
+import { ClientTable } from "../clients/table.js";
 import { Acls } from "./acls.js";
 import { DeleteTopic, Grow, Pin, Protect, Replicate, RESTORE, SCHEMAS } from "./actions.js";
 import { Configs, valueOf } from "./configs.js";
@@ -24,6 +25,7 @@ const CRUMBS = [{ label: "Topics", href: paths.topics() }];
 const TABS = [
   { id: "partitions", label: "Partitions" },
   { id: "consumers", label: "Consumers" },
+  { id: "clients", label: "Clients" },
   { id: "configs", label: "Configs" },
   { id: "retention", label: "Retention" },
   { id: "acls", label: "ACLs" },
@@ -140,6 +142,7 @@ export function TopicPage({ name }) {
       <${Pin} name=${name} current=${valueOf(configs, "pinned.cores")} activity=${activity} />
     <//>`}
     ${tab === "consumers" && html`<${Consumers} name=${name} />`}
+    ${tab === "clients" && html`<${ClientTable} topic=${name} />`}
     ${tab === "configs" && html`<${Configs} name=${name} size=${extent(topic)} query=${configs} />`}
     ${tab === "retention" && html`<${Retention} name=${name} configs=${configs} />`}
     ${tab === "acls" && html`<${Acls} name=${name} />`}
