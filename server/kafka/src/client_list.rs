@@ -37,7 +37,8 @@ fn is_id_of_node(id: &str) -> bool {
 /// For a caller who may describe the cluster.
 pub(crate) async fn answer(mut call: Call, query: ClientQuery) -> Result<Answer, Close> {
     let (broker, access) = (call.broker.clone(), call.access());
-    let may_describe = move |kind, name: &str| access.allows_quietly(Operation::Describe, kind, name);
+    let may_describe =
+        move |kind, name: &str| access.allows_quietly(Operation::Describe, kind, name);
     let may_see = query.topic.as_ref().is_none_or(|name| may_describe(ResourceType::Topic, name));
     let filter = Filter::new(&query, &broker.image(), may_see);
     let pages = broker.monitor.clients(filter, async |bytes| call.grow(bytes).await).await;

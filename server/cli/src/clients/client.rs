@@ -131,7 +131,8 @@ impl Client {
             client.connections_per_second += rate(row, current.connections);
             client.commits_per_second += rate(row, current.commits);
             let error = |time_ms| LastError { time_ms, name: row.last_error.name() };
-            client.last_error = client.last_error.max(time(now_ms, row.last_error_ms_ago).map(error));
+            client.last_error =
+                client.last_error.max(time(now_ms, row.last_error_ms_ago).map(error));
             client.has_more_topics |= row.unlisted_topics > 0;
             client.groups.extend(row.groups.iter().map(ToString::to_string));
         }

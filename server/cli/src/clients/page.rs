@@ -133,7 +133,13 @@ impl Page {
             return Ok(());
         }
         let [id, principal] = [&client.client_id, &client.principal].map(|name| shown(name));
-        write!(f, "\n\n{} of {} at {}:", Escaped(&id), Escaped(&principal), Escaped(&client.address))?;
+        write!(
+            f,
+            "\n\n{} of {} at {}:",
+            Escaped(&id),
+            Escaped(&principal),
+            Escaped(&client.address)
+        )?;
         for habit in &client.habits {
             write!(f, "\n- {}\n  remedy: {}", habit.problem, habit.remedy)?;
         }
@@ -211,8 +217,13 @@ mod tests {
 
     use super::*;
 
-    const ALL: Selection<'_> =
-        Selection { has_topic: false, group: None, needs_habit: false, order: Order::Load, rows: 9 };
+    const ALL: Selection<'_> = Selection {
+        has_topic: false,
+        group: None,
+        needs_habit: false,
+        order: Order::Load,
+        rows: 9,
+    };
 
     /// A tenth of its bytes go to its topic.
     fn row(id: &str, seconds: i64, bytes_in: i64, brief_connections: i64) -> ClientRow {

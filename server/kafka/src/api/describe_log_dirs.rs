@@ -31,7 +31,8 @@ use crate::call::Call;
 use crate::cost::{Cost, ExtraMemory};
 use crate::share::queues;
 use crate::{
-    activity, autopilot, client_list, findings, mirror_query, restore, tiering_commands, topics, verification,
+    activity, autopilot, client_list, findings, mirror_query, restore, tiering_commands, topics,
+    verification,
 };
 
 /// Memory for a partition: in the response, twice if it moves, and to the engine and back.

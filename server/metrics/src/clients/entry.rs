@@ -185,7 +185,8 @@ impl Entry {
     /// Forgets the topics and groups that it has not used for long.
     pub(super) fn prune(&mut self, now: Instant) {
         self.pruned = now;
-        self.topics.retain(|used| is_remembered(used.written.max(used.read).max(used.committed), now));
+        self.topics
+            .retain(|used| is_remembered(used.written.max(used.read).max(used.committed), now));
         self.groups.retain(|last| is_remembered(Some(*last), now));
     }
 

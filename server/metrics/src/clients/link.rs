@@ -168,7 +168,9 @@ impl Link {
         for (nth, (partition, offset)) in all.take(COMMITTED_PARTITIONS + 1).enumerate() {
             let before = self.remember(partition, offset).filter(|_| nth < COMMITTED_PARTITIONS);
             advance = advance.saturating_add(before.map_or(u64::MAX, |it| it.abs_diff(offset)));
-            self.with_entry(|it| it.use_topic(now, partition.0, Direction::Commit, Flow::default()));
+            self.with_entry(|it| {
+                it.use_topic(now, partition.0, Direction::Commit, Flow::default())
+            });
         }
         let is_soon = is_within(self.conduct.last_commit.replace(now), now, SMALL_GAP_MS);
         self.with_entry(|entry| {
