@@ -97,7 +97,7 @@ impl Draw {
         // Kafka throws an exception for a client whose own principal is the wildcard.
         let (principal, address) = (rng.pick(&PRINCIPALS[..4]), rng.pick(&ADDRESSES));
         let host = host_text(address.parse::<IpAddr>().expect("an address"));
-        let subject = Subject { principal, host: &host };
+        let subject = Subject { principal, groups: &[], host: &host };
         let (operation, of) = (rng.pick(&self.operations), rng.pick(&self.types));
         // Kafka skips the wildcard ACLs for a longer name that begins with `*`; Corelog does not.
         let name = match rng.pick(&NAMES) {

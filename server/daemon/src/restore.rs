@@ -47,7 +47,8 @@ pub(crate) fn enable(
     let host = BrokerHost { config, monitor: Arc::downgrade(monitor), security, store, local };
     let jobs = Jobs::new(Arc::new(host));
     let answer: RestoreOrders = Box::new(move |order, principal, host, allows| {
-        jobs.answer(order, Operator { principal: principal.into(), host }, allows)
+        let groups = principal.groups.principals().to_vec();
+        jobs.answer(order, Operator { principal: principal.to_string(), groups, host }, allows)
     });
     assert!(monitor.restore.set(answer).is_ok(), "a process has one broker");
 }

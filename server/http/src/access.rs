@@ -99,10 +99,10 @@ impl Access {
         let image = if has_acls { self.monitor.image().await } else { None };
         let allows = |principal: &Principal| match &image {
             Some(image) => describe_cluster(image, policy, principal, peer).is_allowed(),
-            None => policy.super_users.contains(principal.as_str()),
+            None => is_super_user(policy, principal),
         };
         let (anonymous, host) = (Principal::anonymous(), host_text(peer.address.ip()));
-        let subject = Subject { principal: anonymous.as_str(), host: &host };
+        let subject = Subject { principal: anonymous.as_str(), groups: &[], host: &host };
         // Somebody who cannot connect gains nothing from super.users, or from what everybody may.
         let is_named = |image: &Arc<Image>| {
             let acls = image.acls();
@@ -150,7 +150,7 @@ impl Access {
     /// The response that refuses a caller without Describe on the cluster.
     async fn denial(&self, peer: &Peer, principal: &Principal, has_acls: bool) -> Option<Response> {
         let policy =
-            self.policy.as_ref().filter(|p| !p.super_users.contains(principal.as_str()))?;
+            self.policy.as_ref().filter(|p| !is_super_user(p, principal))?;
         let Some(image) = self.monitor.image().await.filter(|_| has_acls) else {
             (self.audit_denial)(principal.as_str(), peer.address.ip(), None);
             let text = "the ACLs are not loaded yet; wait, or ask as a super user\n";
@@ -221,14 +221,18 @@ fn http_login(header: Option<HeaderValue>) -> Option<HttpLogin> {
     HttpLogin::parse(header?.to_str().ok()?)
 }
 
+fn is_super_user(policy: &Policy, principal: &Principal) -> bool {
+    policy.is_super_user(principal.as_str(), principal.groups.principals())
+}
+
 fn describe_cluster<'a>(
     image: &'a Image,
     policy: &Policy,
     principal: &Principal,
     peer: &Peer,
 ) -> Decision<'a> {
-    let host = host_text(peer.address.ip());
-    let subject = Subject { principal: principal.as_str(), host: &host };
+    let (host, groups) = (host_text(peer.address.ip()), principal.groups.principals());
+    let subject = Subject { principal: principal.as_str(), groups, host: &host };
     image.acls().authorize(policy, subject, Operation::Describe, ResourceType::Cluster, CLUSTER)
 }
 

@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use corelog_config::broker::Config;
 use corelog_drive::{LocalAcceptor, LocalConnection, ShardHandle};
+use corelog_security::groups::Groups;
 use corelog_security::principal::Principal;
 use corelog_wire::messages::api_versions::ApiVersionsRequest;
 
@@ -36,7 +37,10 @@ impl Actor {
             return Some(Ok(Actor::Node(request.acting_node_id)));
         };
         let address = request.caller_address.as_ref().and_then(|text| text.parse().ok());
-        let caller = Principal::parse(principal).zip(address);
+        let Ok(groups) = Groups::new(request.caller_groups.iter().map(|name| &**name)) else {
+            return Some(Err("the caller has too many groups"));
+        };
+        let caller = Principal::parse(principal).map(|it| it.in_groups(groups)).zip(address);
         let actor = caller.map(|(principal, address)| Actor::Caller(principal, address));
         Some(actor.ok_or("the caller's principal or address is malformed"))
     }

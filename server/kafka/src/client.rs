@@ -138,7 +138,9 @@ impl Client {
         if self.actor.is_some() {
             return;
         }
-        self.principal.replace(principal.clone());
+        if self.principal.replace(principal.clone()).groups != principal.groups {
+            self.grants.forget();
+        }
         self.throttle.set_user(principal);
     }
 

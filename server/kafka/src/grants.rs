@@ -12,7 +12,7 @@ const REMEMBERED: usize = 256;
 /// A topic and the code of an operation.
 pub(crate) type Grant = (TopicId, i8);
 
-/// The rights that a connection was granted. Its principal never changes.
+/// The rights that a connection was granted. Its principal never changes, but its groups may.
 #[derive(Default)]
 pub(crate) struct Grants {
     /// Its address as ACLs have it.
@@ -36,6 +36,11 @@ impl Grants {
             granted.insert(place, grant);
         }
         is_allowed
+    }
+
+    /// The client has logged in again.
+    pub(crate) fn forget(&self) {
+        self.granted.borrow_mut().clear();
     }
 }
 

@@ -19,7 +19,7 @@ pub(crate) async fn answer(mut call: Call, order: Bytes) -> Result<Answer, Close
     let allows = |right: Operation| access.allows_cluster(right);
     if let Some(restore) = call.broker.monitor.restore.get() {
         let host = host_text(call.client.peer.ip().to_canonical());
-        match restore(&order, access.principal().as_str(), host, &allows) {
+        match restore(&order, access.principal(), host, &allows) {
             Some((answer, audited)) => {
                 audited.into_iter().for_each(|line| access.audit_change(line));
                 response.restore = Some(answer);

@@ -22,6 +22,7 @@ use corelog_core::io::request::{Reply, Request};
 use corelog_core::metadata::Image;
 use corelog_core::quorum::request::ControllerStatus;
 use corelog_drive::{Identity, Ready, Stop, Usage};
+use corelog_security::principal::Principal;
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
 use tokio::sync::{mpsc, oneshot};
@@ -142,7 +143,7 @@ pub type ControllerSource =
 /// Answers the order of a restore from a principal at a host, and never blocks. Also returns a line
 /// for the audit log. The last argument decides rights on the cluster; `None` is a denial.
 pub type RestoreOrders = Box<
-    dyn Fn(&[u8], &str, String, &dyn Fn(Operation) -> bool) -> Option<(Bytes, Option<String>)>
+    dyn Fn(&[u8], &Principal, String, &dyn Fn(Operation) -> bool) -> Option<(Bytes, Option<String>)>
         + Send
         + Sync,
 >;

@@ -58,6 +58,8 @@ pub struct Node {
 pub struct Operator {
     /// Such as `User:admin`.
     pub principal: String,
+    /// The groups of its login, such as `Group:ops`.
+    pub groups: Vec<String>,
     /// Its address.
     pub host: String,
 }

@@ -6,6 +6,7 @@
 
 pub mod clock;
 pub mod endpoint;
+pub mod groups;
 pub mod nodes;
 mod pattern;
 pub mod principal;

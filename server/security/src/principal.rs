@@ -3,6 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
+use crate::groups::Groups;
+
 /// Kafka's principal: a type and a name, written `User:alice`. Clones share the text.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Principal {
@@ -12,14 +14,22 @@ pub struct Principal {
     pub is_token_authenticated: bool,
     /// If it logged in as a SCRAM user, the salt of that credential.
     pub login_salt: Option<Arc<[u8]>>,
+    /// The groups in the token of its login.
+    pub groups: Groups,
 }
 
 impl Principal {
     /// A principal of any type.
     #[must_use]
     pub fn new(kind: &str, name: &str) -> Principal {
-        let text = format!("{kind}:{name}").into();
-        Principal { text, colon: kind.len(), is_token_authenticated: false, login_salt: None }
+        let (text, groups) = (format!("{kind}:{name}").into(), Groups::default());
+        Principal { text, colon: kind.len(), is_token_authenticated: false, login_salt: None, groups }
+    }
+
+    /// The same principal as a member of these groups.
+    #[must_use]
+    pub fn in_groups(self, groups: Groups) -> Principal {
+        Principal { groups, ..self }
     }
 
     /// A principal of the type `User`.
@@ -56,6 +66,12 @@ impl Principal {
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.text
+    }
+
+    /// The same without a borrow.
+    #[must_use]
+    pub fn shared(&self) -> Arc<str> {
+        self.text.clone()
     }
 
     /// Whether this is `User:ANONYMOUS`.

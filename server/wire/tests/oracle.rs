@@ -80,6 +80,8 @@ const OURS: &[&str] = &[
     "caller_address",
     "is_acting",
     "refuses_acting",
+    "caller_groups",
+    "applies_groups",
     "include_retention",
     "include_cores",
     "include_remote",

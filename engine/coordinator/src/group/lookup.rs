@@ -18,13 +18,21 @@ pub struct Viewer {
     pub policy: Arc<Policy>,
     /// Such as `User:alice`.
     pub principal: Arc<str>,
+    /// The groups of its login, if it has any.
+    pub groups: Option<Arc<[String]>>,
     /// The member's address, as ACLs have it.
     pub host: Arc<str>,
 }
 
 impl Viewer {
+    /// All that its rights depend on.
+    pub(crate) fn identity(&self) -> (&str, &[String], &str) {
+        (&self.principal, self.groups.as_deref().unwrap_or_default(), &self.host)
+    }
+
     fn may_describe(&self, image: &Image, topic: &str) -> bool {
-        let subject = Subject { principal: &self.principal, host: &self.host };
+        let (principal, groups, host) = self.identity();
+        let subject = Subject { principal, groups, host };
         let (operation, kind) = (Operation::Describe, ResourceType::Topic);
         image.acls().authorize(&self.policy, subject, operation, kind, topic).is_allowed()
     }
@@ -74,7 +82,7 @@ impl Lookup {
         let Lookup { group, regex, image, viewers, time } = self;
         let (mut topics, version) = (matches(&regex, &image), image.topics_version());
         let mut seen = BTreeSet::new();
-        for viewer in viewers.iter().filter(|one| seen.insert((&*one.principal, &*one.host))) {
+        for viewer in viewers.iter().filter(|one| seen.insert(one.identity())) {
             topics.retain(|topic| viewer.may_describe(&image, topic));
         }
         let checked =

@@ -4,11 +4,12 @@ use core::net::IpAddr;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::iter::once;
+use std::ops::Bound;
 
 use crate::acl::filter::AclFilter;
 use crate::acl::index::{Acls, Hashed, Pattern};
 use crate::acl::model::PatternType::{Literal, Prefixed};
-use crate::acl::model::{Acl, Operation, Permission, ResourceType, WILDCARD, WILDCARD_PRINCIPAL};
+use crate::acl::model::{Acl, GROUP_PREFIX, Operation, Permission, ResourceType, WILDCARD, WILDCARD_PRINCIPAL};
 
 /// The resource that Kafka's `authorizeByResourceType` tries first. The result for it counts.
 const PROBE: &str = "hardcode";
@@ -22,11 +23,26 @@ pub struct Policy {
     pub allows_without_acl: bool,
 }
 
+impl Policy {
+    /// Whether `super.users` has the principal or one of its groups.
+    #[must_use]
+    pub fn is_super_user(&self, principal: &str, groups: &[String]) -> bool {
+        let has_group = || {
+            let rest = (Bound::Included(GROUP_PREFIX), Bound::Unbounded);
+            let rest = self.super_users.range::<str, _>(rest);
+            rest.take_while(|one| one.starts_with(GROUP_PREFIX)).any(|one| groups.contains(one))
+        };
+        self.super_users.contains(principal) || (!groups.is_empty() && has_group())
+    }
+}
+
 /// The sender of a request.
 #[derive(Clone, Copy, Debug)]
 pub struct Subject<'a> {
     /// `Type:name`
     pub principal: &'a str,
+    /// The groups of its login, each as `Group:name`. Their ACLs count as its own.
+    pub groups: &'a [String],
     /// Its address, from [`host_text`].
     pub host: &'a str,
 }
@@ -43,7 +59,7 @@ pub fn host_text(address: IpAddr) -> String {
 /// The rule that has decided.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Decision<'a> {
-    /// The principal is in `super.users`.
+    /// The principal or one of its groups is in `super.users`.
     SuperUser,
     /// A DENY, or else an ALLOW. Of several, the one with the most specific pattern.
     Acl(&'a Acl),
@@ -90,6 +106,15 @@ impl<'a> Subject<'a> {
         (!self.principal.is_ascii()).then(|| self.principal.bytes().map(char::from).collect())
     }
 
+    /// Its own principal and the wildcard.
+    fn principals(self) -> [&'a str; 2] {
+        [self.principal, WILDCARD_PRINCIPAL]
+    }
+
+    fn group_names(self) -> impl Iterator<Item = &'a str> + Clone {
+        self.groups.iter().map(String::as_str)
+    }
+
     /// The principals and hosts of the ACLs that apply to it, in the order of [`Acls::scopes`].
     fn keys<T: Copy>(self, key: impl Fn(&'a str) -> T) -> [(T, T); 4] {
         let (principal, host) = (key(self.principal), key(self.host));
@@ -109,7 +134,7 @@ impl Acls {
         of: ResourceType,
         name: &str,
     ) -> Decision<'_> {
-        if policy.super_users.contains(subject.principal) {
+        if policy.is_super_user(subject.principal, subject.groups) {
             return Decision::SuperUser;
         }
         if let Some(principal) = &subject.java_spelling()
@@ -136,8 +161,8 @@ impl Acls {
         self.decide(&Policy::default(), subject, operation, of, name, is_own).is_allowed()
     }
 
-    /// The decision of the ACLs for exactly this principal, and for everybody. An ALLOW is passed
-    /// over unless it `counts`.
+    /// The decision of the ACLs for exactly this principal, for its groups, and for everybody. An
+    /// ALLOW is passed over unless it `counts`.
     fn decide(
         &self,
         policy: &Policy,
@@ -154,7 +179,8 @@ impl Acls {
         for pattern in once(literal).chain(self.prefixes(of, name)).chain(once(wildcard)) {
             let Some(scopes) = self.scopes(pattern) else { continue };
             has_acls = true;
-            for (&(principal, host), _) in keys.iter().zip(scopes).filter(|(_, acls)| **acls > 0) {
+            let used = keys.iter().zip(&scopes.all).filter(|(_, acls)| **acls > 0);
+            for (&(principal, host), _) in used {
                 let rules = self.rules(pattern, principal, host).iter().map(|entry| &entry.0);
                 for acl in rules.filter(|acl| acl.covers(operation)) {
                     match acl.permission {
@@ -163,8 +189,14 @@ impl Acls {
                     }
                 }
             }
+            if scopes.of_groups > 0 && !subject.groups.is_empty() {
+                match self.decide_by_groups(subject, address, operation, of, pattern) {
+                    Some(acl) if acl.permission == Permission::Deny => return Decision::Acl(acl),
+                    found => allow = allow.or(found.filter(|acl| counts(acl))),
+                }
+            }
             let Some(address) = address else { continue };
-            let rules = self.range_rules(address, subject.principal, of, Some(pattern));
+            let rules = self.range_rules(address, subject.principals(), of, Some(pattern));
             for acl in rules.filter(|acl| acl.covers(operation)) {
                 match acl.permission {
                     Permission::Deny => return Decision::Acl(acl),
@@ -177,6 +209,26 @@ impl Acls {
             (None, true) => Decision::NoMatchingAcl,
             (None, false) => Decision::NoAclOnResource { is_allowed: policy.allows_without_acl },
         }
+    }
+
+    /// A DENY, or else an ALLOW, of one pattern for one of the subject's groups. It is not inlined,
+    /// so that the decisions without groups stay small.
+    #[inline(never)]
+    fn decide_by_groups(
+        &self,
+        subject: Subject<'_>,
+        address: Option<IpAddr>,
+        operation: Operation,
+        of: ResourceType,
+        pattern: Pattern<'_>,
+    ) -> Option<&Acl> {
+        let hosts = [subject.host, WILDCARD].map(Hashed::new);
+        let groups = subject.group_names();
+        let keys = groups.clone().map(Hashed::new).flat_map(|who| hosts.map(|host| (who, host)));
+        let exact = keys.flat_map(|(who, host)| self.rules(pattern, who, host));
+        let in_range = |at| self.range_rules(at, groups.clone(), of, Some(pattern));
+        let rules = exact.map(|entry| &entry.0).chain(address.into_iter().flat_map(in_range));
+        rules.filter(|acl| acl.covers(operation)).min_by_key(|it| it.permission != Permission::Deny)
     }
 
     /// Whether the operation is allowed on at least one resource of a type. It examines only the
@@ -193,17 +245,19 @@ impl Acls {
             return true;
         }
         let (spelling, address) = (subject.java_spelling(), self.address_for_ranges(subject.host));
-        let keyed = |principal| (principal, Subject { principal, ..subject }.keys(Hashed::new));
+        let spelled = |principal| Subject { principal, ..subject };
+        let keyed = |name| (spelled(name).principals(), spelled(name).keys(Hashed::new));
         let spellings = [Some(subject.principal), spelling.as_deref()].map(|one| one.map(keyed));
         let denies = |acl: &Acl| acl.permission == Permission::Deny && acl.covers(operation);
         let is_denied = |pattern: Pattern<'_>| {
-            spellings.iter().flatten().any(|(name, keys)| {
-                let scopes = keys.iter().zip(self.scopes(pattern).into_iter().flatten());
-                let keys = scopes.filter(|(_, acls)| **acls > 0).map(|(key, _)| *key);
-                let mut rules = keys.flat_map(|(who, host)| self.rules(pattern, who, host));
-                let in_range = |at| self.range_rules(at, name, of, Some(pattern)).any(denies);
+            let Some(scopes) = self.scopes(pattern) else { return false };
+            let by_groups = || self.decide_by_groups(subject, address, operation, of, pattern);
+            spellings.iter().flatten().any(|(names, keys)| {
+                let used = keys.iter().zip(&scopes.all).filter(|(_, acls)| **acls > 0);
+                let mut rules = used.flat_map(|(&(who, host), _)| self.rules(pattern, who, host));
+                let in_range = |at| self.range_rules(at, *names, of, Some(pattern)).any(denies);
                 rules.any(|entry| denies(&entry.0)) || address.is_some_and(in_range)
-            })
+            }) || (scopes.of_groups > 0 && by_groups().is_some_and(denies))
         };
         // The ALLOWs come by name, so the prefix that overrides one often overrides the next.
         let mut denied: Option<String> = None;
@@ -218,25 +272,31 @@ impl Acls {
             }
         };
         let mut has_allow = |(principal, host): (&str, &str), operation: Operation| {
-            let filter = AclFilter {
-                principal: Some(principal.to_owned()),
-                host: Some(host.to_owned()),
-                resource_type: Some(of),
-                operation: Some(operation),
-                permission: Some(Permission::Allow),
-                ..AclFilter::default()
-            };
-            self.matching(&filter).any(&mut holds)
+            self.matching(&allows_of(principal, host, operation, of)).any(&mut holds)
         };
         let is_allow = |acl: &&Acl| {
             acl.permission == Permission::Allow
                 && [operation, Operation::All].contains(&acl.operation)
         };
-        let mut keys = subject.keys(|text| text).into_iter();
+        let of_groups = subject.group_names().flat_map(|it| [(it, subject.host), (it, WILDCARD)]);
+        let mut keys = subject.keys(|text| text).into_iter().chain(of_groups);
+        let principals = subject.principals().into_iter().chain(subject.group_names());
         !is_denied(Pattern::new(of, Literal, WILDCARD))
             && (keys.any(|key| has_allow(key, operation) || has_allow(key, Operation::All))
                 || address.is_some_and(|at| {
-                    self.range_rules(at, subject.principal, of, None).filter(is_allow).any(holds)
+                    self.range_rules(at, principals, of, None).filter(is_allow).any(holds)
                 }))
+    }
+}
+
+/// Selects the ALLOWs with exactly these parts.
+fn allows_of(principal: &str, host: &str, operation: Operation, of: ResourceType) -> AclFilter {
+    AclFilter {
+        principal: Some(principal.to_owned()),
+        host: Some(host.to_owned()),
+        resource_type: Some(of),
+        operation: Some(operation),
+        permission: Some(Permission::Allow),
+        ..AclFilter::default()
     }
 }

@@ -11,7 +11,7 @@ use foldhash::fast::FixedState;
 
 use crate::acl::filter::{AclFilter, PatternFilter};
 use crate::acl::model::{
-    Acl, AclId, PatternType, Permission, ResourceType, WILDCARD, WILDCARD_PRINCIPAL,
+    Acl, AclId, GROUP_PREFIX, PatternType, Permission, ResourceType, WILDCARD, WILDCARD_PRINCIPAL,
 };
 use crate::acl::range::{HOST_RANGES_SINCE, Ranges};
 use crate::acl::table::Table;
@@ -33,9 +33,9 @@ struct Index {
     all: Sorted<Entry>,
     /// By resource name, then in that order.
     by_name: Sorted<Entry>,
-    /// For the hash of each pattern, its ACLs by [`scope`]. If two patterns collide, a resource
+    /// For the hash of each pattern, the numbers of its ACLs. If two patterns collide, a resource
     /// without ACLs may count as one with some, which only denies.
-    patterns: Table<[u32; 4]>,
+    patterns: Table<Scopes>,
     /// The ACLs that share a pattern, a principal and a host. No list is empty.
     rules: Table<Arc<[Entry]>>,
     ranges: Ranges,
@@ -43,6 +43,15 @@ struct Index {
     lengths: [Vec<PrefixLength>; ResourceType::User as usize + 1],
     /// The exclusive or of the hashes of all entries.
     fingerprint: u64,
+}
+
+/// The numbers of a pattern's ACLs.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(super) struct Scopes {
+    /// By [`scope`].
+    pub(super) all: [u32; 4],
+    /// Those among them whose principal is a group.
+    pub(super) of_groups: u32,
 }
 
 /// The prefixes of one length.
@@ -164,9 +173,11 @@ impl Index {
             false => _ = self.by_name.remove(place),
         }
         let mut scopes = self.patterns.remove(pattern.hash, |_| true).unwrap_or_default();
-        let count = &mut scopes[scope(acl)];
-        *count = if is_added { *count + 1 } else { *count - 1 };
-        if scopes != [0; 4] {
+        let of_groups = acl.principal.starts_with(GROUP_PREFIX).then_some(&mut scopes.of_groups);
+        for count in of_groups.into_iter().chain([&mut scopes.all[scope(acl)]]) {
+            *count = if is_added { *count + 1 } else { *count - 1 };
+        }
+        if scopes != Scopes::default() {
             self.patterns.insert(pattern.hash, scopes);
         }
         let (hash, is_wanted) = pattern.rules(Hashed::new(&acl.principal), Hashed::new(&acl.host));
@@ -267,8 +278,8 @@ impl Acls {
         }
     }
 
-    /// The numbers of a pattern's ACLs by [`scope`]; `None` if it has none.
-    pub(super) fn scopes(&self, pattern: Pattern<'_>) -> Option<&[u32; 4]> {
+    /// The numbers of a pattern's ACLs; `None` if it has none.
+    pub(super) fn scopes(&self, pattern: Pattern<'_>) -> Option<&Scopes> {
         self.index.as_ref()?.patterns.get(pattern.hash, |_| true)
     }
 
@@ -289,18 +300,18 @@ impl Acls {
         self.index.as_ref().filter(|index| !index.ranges.is_empty()).and_then(|_| host.parse().ok())
     }
 
-    /// The ACLs in force that apply to a principal through a range with its address: those of one
-    /// pattern, or of all patterns of the type.
-    pub(super) fn range_rules<'a>(
+    /// The ACLs in force that apply to these principals through a range with their address: those
+    /// of one pattern, or of all patterns of the type.
+    pub(super) fn range_rules<'a, 'p>(
         &'a self,
         address: IpAddr,
-        principal: &str,
+        principals: impl IntoIterator<Item = &'p str> + Clone,
         of: ResourceType,
         pattern: Option<Pattern<'_>>,
     ) -> impl Iterator<Item = &'a Acl> {
         let pattern = pattern.map(|pattern| (pattern.pattern_type, pattern.name));
         let found = self.index.iter().flat_map(move |index| {
-            let principals = [principal, WILDCARD_PRINCIPAL].into_iter();
+            let principals = principals.clone().into_iter();
             principals.flat_map(move |principal| index.ranges.find(address, principal, of, pattern))
         });
         found.filter(move |acl| acl.permission == Permission::Deny || !self.ranges_only_deny)

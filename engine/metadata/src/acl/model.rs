@@ -8,6 +8,8 @@ pub const CLUSTER: &str = "kafka-cluster";
 pub const WILDCARD: &str = "*";
 /// Every principal, of any type.
 pub const WILDCARD_PRINCIPAL: &str = "User:*";
+/// The start of a principal that stands for the members of a group.
+pub const GROUP_PREFIX: &str = "Group:";
 /// The code with which a filter accepts every value of a field.
 pub const ANY: i8 = 1;
 

@@ -6,9 +6,9 @@ use super::Operation::{All, Alter, AlterConfigs, Describe, DescribeConfigs, Read
 use super::ResourceType::{Group, Topic};
 use super::*;
 
-const ANN: Subject<'_> = Subject { principal: "User:ann", host: "10.0.0.1" };
+const ANN: Subject<'_> = Subject { principal: "User:ann", groups: &[], host: "10.0.0.1" };
 
-/// `+` or `-`, the principal's name, the host, the operation and a topic; a prefix ends in `~`.
+/// `+` or `-`, a user or `@` and a group, the host, the operation and a topic; a prefix ends in `~`.
 fn acl(text: &str) -> Acl {
     let [sign, user, host, operation, name] = Vec::from_iter(text.split(' '))[..] else { panic!() };
     Acl {
@@ -19,7 +19,7 @@ fn acl(text: &str) -> Acl {
         } else {
             PatternType::Literal
         },
-        principal: format!("User:{user}"),
+        principal: user.strip_prefix('@').map_or(format!("User:{user}"), |it| format!("Group:{it}")),
         host: host.to_owned(),
         operation: *Operation::ALL.iter().find(|one| one.name() == operation).expect(operation),
         permission: if sign == "+" { Permission::Allow } else { Permission::Deny },
@@ -77,6 +77,38 @@ fn javas_spelling_of_a_name_denies_and_does_not_allow() {
         let one = acls.authorize(&policy, user, Read, Topic, "orders").is_allowed();
         let any = acls.authorize_any(&policy, user, Read, Topic);
         assert_eq!([one, any], [expected; 2], "{texts:?}");
+    }
+}
+
+#[test]
+fn the_acls_of_a_group_count_as_its_members_own() {
+    // Whether a member of `dev` and `ops` may read, and whether the same user may without groups.
+    let rows: [(&[&str], [bool; 2]); 12] = [
+        (&["+ @ops * READ orders"], [true, false]),
+        (&["+ @dev 10.0.0.1 ALL ord~"], [true, false]),
+        (&["+ @dev 10.0.0.0/8 READ *"], [true, false]),
+        (&["+ @dev 10.0.0.2 READ *", "+ @ops 11.0.0.0/8 READ *"], [false, false]),
+        (&["+ @other * ALL *", "+ @* * ALL *", "+ ops * ALL *", "+ @ann * ALL *"], [false, false]),
+        (&["+ @ops * WRITE orders"], [false, false]),
+        (&["+ ann * READ orders", "- @ops * READ o~"], [false, true]),
+        (&["+ * * READ orders", "- @dev 10.0.0.0/24 ALL *"], [false, true]),
+        (&["+ @dev * READ orders", "- @ops 10.0.0.1 READ orders"], [false, false]),
+        (&["+ @dev * READ orders", "- ann * READ *"], [false, false]),
+        (&["+ @dev * READ orders", "- * * READ orders"], [false, false]),
+        (&["+ ann * READ orders", "- @other * ALL *", "- @ops * WRITE *"], [true, true]),
+    ];
+    let (policy, groups) = (Policy::default(), ["Group:dev", "Group:ops"].map(str::to_owned));
+    let subjects = [Subject { groups: &groups, ..ANN }, ANN];
+    for (texts, expected) in rows {
+        let acls = acls(texts);
+        let one = subjects.map(|it| acls.authorize(&policy, it, Read, Topic, "orders").is_allowed());
+        let any = subjects.map(|it| acls.authorize_any(&policy, it, Read, Topic));
+        assert_eq!([one, any], [expected; 2], "{texts:?}");
+    }
+    for (listed, expected) in [("Group:ops", true), ("Group:op", false), ("User:ops", false)] {
+        let super_users = ["A:a", "Group:a", listed].map(str::to_owned).into();
+        let policy = Policy { super_users, ..Policy::default() };
+        assert_eq!(policy.is_super_user(ANN.principal, &groups), expected, "{listed}");
     }
 }
 

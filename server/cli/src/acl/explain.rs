@@ -1,13 +1,13 @@
 //! `corelog acl explain`: runs the broker's own authorizer on the cluster's ACLs.
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::net::IpAddr;
 use std::process::ExitCode;
+use std::{fmt, slice};
 
 use clap::Args;
 use corelog_core::acl::{
-    Acls, CLUSTER, Decision, HostRange, Operation, Policy, ResourceType, Subject, WILDCARD,
+    Acls, CLUSTER, Decision, GROUP_PREFIX, HostRange, Operation, Policy, ResourceType, Subject, WILDCARD,
     host_text,
 };
 use corelog_core::metadata::image::METADATA_VERSION;
@@ -48,6 +48,16 @@ struct Question {
     /// The client's IP address [default: one that no ACL names]
     #[arg(long, value_name = "ADDRESS")]
     host: Option<IpAddr>,
+    /// A group in the token of the user's login, without `Group:`. May be repeated
+    #[arg(long, value_name = "GROUP", value_parser = group)]
+    member_of: Vec<String>,
+}
+
+fn group(text: &str) -> Result<String, &'static str> {
+    match text.strip_prefix(GROUP_PREFIX).unwrap_or(text) {
+        "" => Err("expected a group's name"),
+        name => Ok(format!("{GROUP_PREFIX}{name}")),
+    }
 }
 
 fn operation(text: &str) -> Result<Operation, String> {
@@ -89,6 +99,7 @@ enum Rule {
 #[derive(Debug, Serialize)]
 struct Explanation {
     principal: String,
+    groups: Vec<String>,
     operation: &'static str,
     resource_type: &'static str,
     resource_name: String,
@@ -100,6 +111,8 @@ struct Explanation {
     unknown: Vec<&'static str>,
     /// Without `--host`: the addresses for which the decision is the opposite.
     other_hosts: Vec<String>,
+    /// The further groups whose members get the opposite decision from an ACL.
+    other_groups: Vec<String>,
 }
 
 pub(super) fn run(
@@ -146,6 +159,7 @@ impl Question {
     fn unrestricted(&self) -> Explanation {
         Explanation {
             principal: self.user.clone(),
+            groups: self.member_of.clone(),
             operation: self.operation.name(),
             resource_type: self.resource.0.name(),
             resource_name: self.resource.1.clone(),
@@ -155,6 +169,7 @@ impl Question {
             acl: None,
             unknown: Vec::new(),
             other_hosts: Vec::new(),
+            other_groups: Vec::new(),
         }
     }
 
@@ -165,12 +180,15 @@ impl Question {
             allows_without_acl: settings.allows_without_acl.unwrap_or(false),
         };
         let (kind, name) = &self.resource;
-        let decide = |host: &str| {
+        let decide_in = |groups: &[String], host: &str| {
             let first = HostRange::parse(host).map(|range| host_text(range.first()));
-            let subject = Subject { principal: &self.user, host: first.as_deref().unwrap_or(host) };
+            let host = first.as_deref().unwrap_or(host);
+            let subject = Subject { principal: &self.user, groups, host };
             acls.authorize(&policy, subject, self.operation, *kind, name)
         };
-        let decision = decide(&self.host.map_or_else(|| WILDCARD.to_owned(), host_text));
+        let decide = |host: &str| decide_in(&self.member_of, host);
+        let own_host = self.host.map_or_else(|| WILDCARD.to_owned(), host_text);
+        let decision = decide(&own_host);
         let allowed = decision.is_allowed();
         let (rule, acl) = match decision {
             Decision::SuperUser => (Rule::SuperUser, None),
@@ -189,7 +207,14 @@ impl Question {
         let hosts = BTreeSet::from_iter(acls.iter().map(|acl| acl.host.as_str()));
         let differs = |host: &&str| self.host.is_none() && decide(host).is_allowed() != allowed;
         let other_hosts = hosts.into_iter().filter(differs).map(str::to_owned).collect();
-        Explanation { allowed, rule, acl, unknown, other_hosts, ..self.unrestricted() }
+        let principals = BTreeSet::from_iter(acls.iter().map(|acl| &acl.principal));
+        let reverses = |group: &&String| {
+            let groups = [&self.member_of[..], slice::from_ref(*group)].concat();
+            matches!(decide_in(&groups, &own_host), it @ Decision::Acl(_) if it.is_allowed() != allowed)
+        };
+        let groups = principals.into_iter().filter(|one| one.starts_with(GROUP_PREFIX));
+        let other_groups = groups.filter(reverses).cloned().collect();
+        Explanation { allowed, rule, acl, unknown, other_hosts, other_groups, ..self.unrestricted() }
     }
 }
 
@@ -200,9 +225,15 @@ impl fmt::Display for Explanation {
             if self.allowed { ("allowed", "denied") } else { ("denied", "allowed") };
         write!(f, "{verdict}: {} on {} `{name}`", self.operation, self.resource_type)?;
         write!(f, " for {principal}")?;
+        if !self.groups.is_empty() {
+            write!(f, " in {}", Escaped(self.groups.join(", ")))?;
+        }
         self.host.iter().try_for_each(|host| write!(f, " from {host}"))?;
         match self.rule {
             Rule::NoAuthorizer => write!(f, "\nthe cluster has no authorizer"),
+            Rule::SuperUser if !self.groups.is_empty() => {
+                write!(f, "\n{principal} or one of its groups is in {SUPER_USERS}")
+            }
             Rule::SuperUser => write!(f, "\n{principal} is in {SUPER_USERS}"),
             Rule::Acl => write!(f, "\nthis ACL decides:\n{}", table(self.acl.as_slice())),
             Rule::NoAclOnResource => {
@@ -213,6 +244,10 @@ impl fmt::Display for Explanation {
         }?;
         if !self.other_hosts.is_empty() {
             write!(f, "\nit is {opposite} from {}", Escaped(self.other_hosts.join(", ")))?;
+        }
+        if !self.other_groups.is_empty() {
+            let groups = Escaped(self.other_groups.join(" or "));
+            write!(f, "\nit is {opposite} for a member of {groups}; see --member-of")?;
         }
         if !self.unknown.is_empty() {
             write!(
@@ -245,9 +280,11 @@ mod tests {
             "--principal * --topic top --operation all --deny --host 10.0.0.1",
             "--principal a --user-principal User:b --operation create-tokens",
             "--principal a --topic tip --operation read --deny --host 10.1.0.0/16",
+            "--principal Group:dev --topic log --operation read",
+            "--principal Group:ext --topic log --operation read --deny",
         ]));
         let known = |allows| Settings {
-            super_users: Some(["User:root".to_owned()].into()),
+            super_users: Some(["User:root", "Group:ops"].map(str::to_owned).into()),
             allows_without_acl: Some(allows),
         };
         let (closed, open, hidden) = (known(false), known(true), Settings::default());
@@ -258,6 +295,10 @@ mod tests {
             ("a read topic:top", &hidden, true, "it is denied from 10.0.0.1"),
             ("a read topic:tip --host 10.1.2.3", &closed, false, "10.1.0.0/16"),
             ("a read topic:tip", &closed, true, "it is denied from 10.1.0.0/16"),
+            ("a read topic:log", &closed, false, "it is allowed for a member of Group:dev;"),
+            ("a read topic:log --member-of dev", &closed, true, "denied for a member of Group:ext"),
+            ("a read topic:log --member-of dev --member-of Group:ext", &closed, false, "DENY"),
+            ("a alter cluster --member-of ops", &closed, true, "one of its groups is in super"),
             ("a create-tokens user:b", &closed, true, "on USER `User:b`"),
             ("a create-tokens user:User:b", &closed, true, "on USER `User:b`"),
             ("a write topic:tea", &open, false, "none of them allows it"),

@@ -13,7 +13,8 @@ use crate::{names, progress};
 
 #[derive(Debug, Args)]
 pub(super) struct Selection {
-    /// A user's name or TYPE:NAME; `*` is every user. May be repeated, as may hosts and resources
+    /// A user's name, Group:NAME or another TYPE:NAME; `*` is every user. May be repeated, as may
+    /// hosts and resources
     #[arg(long, value_name = "NAME", value_parser = binding::principal)]
     principal: Vec<String>,
     /// The client's IP address, or a range such as 10.0.0.0/8 [default: *]
@@ -345,6 +346,8 @@ pub(super) mod tests {
         for (flags, words) in [
             ("--topic t --operation read --principal urn:b", "write `User:urn:b`"),
             ("--topic t --operation read --principal User:User:b", "`User:` counts"),
+            ("--topic t --operation read --principal group:b", "write `Group:b`"),
+            ("--topic t --operation read --principal Group:*", "only `User:*`"),
             ("--topic t --operation read --principal b,c", "a list"),
             ("--group \"g\" --operation read", "quotes"),
             ("--group g* --operation read", "--prefixed and a prefix"),

@@ -1,6 +1,6 @@
 //! ACLs that a broker stores, but that do not match what their author meant.
 
-use corelog_core::acl::{Acl, HostRange, PatternType, ResourceType, WILDCARD, host_text};
+use corelog_core::acl::{Acl, GROUP_PREFIX, HostRange, PatternType, ResourceType, WILDCARD, host_text};
 use corelog_core::metadata::name::{self as topic_name, NameFault};
 
 use crate::output::counted;
@@ -9,7 +9,7 @@ use crate::{names, progress};
 /// The first part of an ACL that is probably a mistake, and why.
 pub(super) fn reason(acl: &Acl) -> Option<String> {
     let parts = [
-        ("principal", &acl.principal, of_principal(&acl.principal)),
+        ("principal", &acl.principal, of_user_or_group(&acl.principal)),
         ("resource", &acl.resource_name, of_resource(acl)),
         ("host", &acl.host, of_host(&acl.host)),
     ];
@@ -41,6 +41,17 @@ pub(super) fn warn(acls: &[Acl]) {
              ACLs, and run `corelog acl remove --suspect`",
             counted(count, "ACL")
         ));
+    }
+}
+
+fn of_user_or_group(principal: &str) -> Option<String> {
+    match principal.split_once(':') {
+        Some(("Group", WILDCARD)) => Some("only `User:*` stands for everybody".to_owned()),
+        Some(("Group", name)) => names::flaw(name).map(str::to_owned),
+        Some((kind, name)) if kind.eq_ignore_ascii_case("group") => {
+            Some(format!("groups have the type `Group`, so write `{GROUP_PREFIX}{name}`"))
+        }
+        _ => of_principal(principal),
     }
 }
 

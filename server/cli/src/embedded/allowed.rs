@@ -29,7 +29,7 @@ pub(super) const ALLOWED: &[Row] = {
     use Access::{Changes, Reads, ReadsRecords};
     &[
         ("acl add", Changes, &[ACLS]),
-        ("acl explain", Reads, &["host"]),
+        ("acl explain", Reads, &["host member-of"]),
         ("acl list", Reads, &[ACLS]),
         ("acl remove", Changes, &[ACLS, "yes dry-run"]),
         ("client list", Reads, &["topic group principal client-id address habits nodes sort rows"]),

@@ -3,6 +3,8 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use corelog_security::groups::Groups;
+use corelog_security::principal::Principal;
 use futures_util::future::BoxFuture;
 
 use super::connection::Connection;
@@ -15,8 +17,24 @@ use crate::topic::address;
 pub struct Caller {
     /// Such as `User:alice` or `User:ANONYMOUS`.
     pub principal: Arc<str>,
+    /// The groups of its login.
+    pub groups: Groups,
     /// Where the request came from.
     pub address: IpAddr,
+}
+
+impl Caller {
+    /// A principal with its groups, at an address.
+    #[must_use]
+    pub fn new(principal: &Principal, address: IpAddr) -> Caller {
+        Caller { principal: principal.shared(), groups: principal.groups.clone(), address }
+    }
+
+    /// Whether this is that principal, with the same groups.
+    #[must_use]
+    pub fn is(&self, principal: &Principal) -> bool {
+        *self.principal == *principal.as_str() && self.groups == principal.groups
+    }
 }
 
 /// Whose rights and quotas a connection has.

@@ -217,6 +217,10 @@ pub(crate) const SASL: &[Setting] = &[
         .default("30")
         .doc("The tolerance for the times in a token."),
     text("sasl.oauthbearer.sub.claim.name").default("sub").doc("The claim with the user name."),
+    text("sasl.oauthbearer.groups.claim.name").doc(
+        "The claim with the user's groups, such as `groups` or `realm_access.roles`. ACLs and \
+         `super.users` name each as `Group:NAME`. Unset, no login has groups.",
+    ),
     text("sasl.oauthbearer.scope.claim.name").default("scope").doc("The claim with the scope."),
     class("sasl.oauthbearer.jwt.validator.class", VALIDATORS)
         .default(VALIDATORS[0])

@@ -1,7 +1,6 @@
 //! What the broker does for the child: logins, decisions of the authorizer, audit lines, and local
 //! connections.
 
-use std::net::IpAddr;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -14,7 +13,7 @@ use corelog_metrics::monitor::Monitor;
 use corelog_security::principal::Principal;
 use corelog_security::sasl::HttpLogin;
 
-use super::messages::{Answer, Api, CallerName, Question};
+use super::messages::{Answer, Api, CallerName, Member, Question};
 use super::ports::Port;
 use crate::control;
 
@@ -53,13 +52,13 @@ impl Answers {
             Question::Login { listener, peer, header } => {
                 let Some(login) = HttpLogin::parse(&header) else { return Answer::Login(None) };
                 let principal = self.logins[listener].check(peer, login).await;
-                Answer::Login(principal.map(|principal| principal.to_string()))
+                Answer::Login(principal.map(|it| Member::new(it.as_str(), &it.groups)))
             }
             Question::Quota { principal, bytes } => {
                 self.charge(&principal, bytes).await.map_or(Answer::Unavailable, Answer::Debt)
             }
-            Question::Rights { caller: (principal, address), rights, audited } => {
-                let decisions = self.decide((&principal, address), &rights, audited).await;
+            Question::Rights { caller, rights, audited } => {
+                let decisions = self.decide(caller, &rights, audited).await;
                 decisions.map_or(Answer::Unavailable, Answer::Rights)
             }
         }
@@ -73,13 +72,14 @@ impl Answers {
 
     async fn decide(
         &self,
-        caller: (&str, IpAddr),
+        (member, address): CallerName,
         rights: &[(i8, Option<String>)],
         audited: Option<Api>,
     ) -> Option<Vec<bool>> {
         let (policy, image) = (self.policy.as_ref()?, self.monitor.image().await?);
-        let host = host_text(caller.1);
-        let subject = Subject { principal: caller.0, host: &host };
+        let (user, host) = (member.decode()?, host_text(address));
+        let (caller, groups) = ((user.as_str(), address), user.groups.principals());
+        let subject = Subject { principal: caller.0, groups, host: &host };
         let decide = |(code, topic): &(i8, Option<String>)| {
             let operation = Operation::from_code(*code)?;
             let (kind, name) = match topic {
@@ -98,7 +98,7 @@ impl Answers {
     /// Hands a socket to a shard. A malformed caller closes the socket.
     pub(super) fn connect(&self, caller: Option<CallerName>, socket: OwnedFd) {
         let actor = match caller {
-            Some((name, address)) => Principal::parse(&name).map(|it| Actor::Caller(it, address)),
+            Some((member, address)) => member.decode().map(|it| Actor::Caller(it, address)),
             None => Some(Actor::Node(self.node_id)),
         };
         // A shard must never wait for a socket.

@@ -10,6 +10,8 @@ use base64::engine::general_purpose::STANDARD;
 use corelog_config::services::RegistrySettings;
 use corelog_mirror::catalog::Change;
 use corelog_mirror::report;
+use corelog_security::groups::Groups;
+use corelog_security::principal::Principal;
 use corelog_security::properties::Properties;
 use corelog_security::tls::Stores;
 use serde::{Deserialize, Serialize};
@@ -167,8 +169,27 @@ impl Api {
     }
 }
 
-/// A principal and its address.
-pub(super) type CallerName = (String, IpAddr);
+/// A principal with the names of its groups.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Member {
+    pub(super) principal: String,
+    groups: Vec<String>,
+}
+
+impl Member {
+    pub(super) fn new(principal: &str, groups: &Groups) -> Member {
+        let groups = groups.names().map(str::to_owned).collect();
+        Member { principal: principal.to_owned(), groups }
+    }
+
+    /// `None` if it is malformed.
+    pub(super) fn decode(&self) -> Option<Principal> {
+        Some(Principal::parse(&self.principal)?.in_groups(Groups::new(&self.groups).ok()?))
+    }
+}
+
+/// A caller and its address.
+pub(super) type CallerName = (Member, IpAddr);
 
 #[derive(Serialize, Deserialize)]
 pub(super) enum Question {
@@ -184,7 +205,7 @@ pub(super) enum Question {
 #[derive(Serialize, Deserialize)]
 pub(super) enum Answer {
     /// `None` for wrong credentials.
-    Login(Option<String>),
+    Login(Option<Member>),
     Rights(Vec<bool>),
     Debt(Duration),
     /// The broker stops, or its shard does not respond.

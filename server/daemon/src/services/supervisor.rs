@@ -289,8 +289,8 @@ impl Supervisor {
                         _ = outbox.send((answer, Vec::new()));
                     });
                 }
-                ToBroker::Change(api, (principal, address), what) => {
-                    audit_service_change(api.name(), (&principal, address), &what);
+                ToBroker::Change(api, (member, address), what) => {
+                    audit_service_change(api.name(), (&member.principal, address), &what);
                 }
                 ToBroker::RegistryFinding(parts) => {
                     self.of_registry.send_replace(parts.map(|(is_fault, problem, remedy)| {

@@ -52,6 +52,7 @@ impl Handler for ApiVersionsRequest {
         if let Some(asked) = Actor::of_request(&self) {
             response.is_acting = asked.is_ok_and(|one| call.client.actor.as_deref() == Some(&one));
             response.refuses_acting = !response.is_acting;
+            response.applies_groups = response.is_acting && !self.caller_groups.is_empty();
         }
         if call.header.version < LEVEL_ZERO_FROM {
             response.supported_features.retain(|feature| feature.min_version > 0);

@@ -135,7 +135,11 @@ impl TokenChange for CreateDelegationTokenRequest {
         let sender = cx.access.principal();
         check_sender(protocol, sender)?;
         let owner = owner(self, sender);
-        if owner.as_str() != sender.as_str()
+        let is_own = owner.as_str() == sender.as_str();
+        // A delegation token has no groups, so it would pass a DENY for one of them.
+        if is_own && !sender.groups.is_empty() {
+            Err(ErrorCode::DelegationTokenRequestNotAllowed.into())
+        } else if !is_own
             && !cx.access.allows(Operation::CreateTokens, ResourceType::User, owner.as_str())
         {
             Err(ErrorCode::DelegationTokenAuthorizationFailed.into())

@@ -123,8 +123,7 @@ impl Access {
     pub(crate) fn allows_any(&self, operation: Operation, kind: ResourceType) -> bool {
         self.check_row(operation, kind);
         self.authorizer.as_ref().is_none_or(|Authorizer { policy, acls, host }| {
-            let subject = Subject { principal: self.principal.as_str(), host };
-            acls.authorize_any(policy, subject, operation, kind)
+            acls.authorize_any(policy, self.subject(host), operation, kind)
         })
     }
 
@@ -187,8 +186,8 @@ impl Access {
     /// The client, for a coordinator that resolves its topic pattern. `None` without an authorizer.
     pub(crate) fn viewer(&self) -> Option<Arc<Viewer>> {
         let Authorizer { policy, host, .. } = self.authorizer.as_ref()?;
-        let principal = self.principal.as_str().into();
-        Some(Arc::new(Viewer { policy: policy.clone(), principal, host: host.clone() }))
+        let (principal, groups) = (self.principal.as_str().into(), self.principal.groups.shared());
+        Some(Arc::new(Viewer { policy: policy.clone(), principal, groups, host: host.clone() }))
     }
 
     fn source(&self) -> audit::Source<'_> {
@@ -211,8 +210,12 @@ impl Access {
     /// `None` without an authorizer.
     fn decide(&self, operation: Operation, kind: ResourceType, name: &str) -> Option<Decision<'_>> {
         let Authorizer { policy, acls, host } = self.authorizer.as_ref()?;
-        let subject = Subject { principal: self.principal.as_str(), host };
-        Some(acls.authorize(policy, subject, operation, kind, name))
+        Some(acls.authorize(policy, self.subject(host), operation, kind, name))
+    }
+
+    fn subject<'a>(&'a self, host: &'a str) -> Subject<'a> {
+        let principal = &self.principal;
+        Subject { principal: principal.as_str(), groups: principal.groups.principals(), host }
     }
 
     fn check_row(&self, operation: Operation, kind: ResourceType) {

@@ -50,7 +50,7 @@ impl Committed {
         who: (&Principal, IpAddr),
         api: ApiKey,
     ) -> Result<(), ApiError> {
-        if self.is_loaded || policy.super_users.contains(who.0.as_str()) {
+        if self.is_loaded || policy.is_super_user(who.0.as_str(), who.0.groups.principals()) {
             return Ok(());
         }
         audit_denial(who, api, NOT_LOADED);

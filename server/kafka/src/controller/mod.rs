@@ -70,7 +70,7 @@ impl ControllerService {
     /// The cause and the remedy.
     pub fn authorize_voter(&self, peer: SocketAddr, principal: &Principal) -> Result<(), String> {
         let Some(policy) = &self.config.security.authorizer else { return Ok(()) };
-        if policy.super_users.contains(principal.as_str()) {
+        if policy.is_super_user(principal.as_str(), principal.groups.principals()) {
             return Ok(());
         }
         self.quorum.committed().check_voter(policy, (principal, peer.ip()))?;

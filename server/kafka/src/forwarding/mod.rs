@@ -223,7 +223,21 @@ async fn forward<R: Request>(
         Ok(envelope) => outcome(&call.broker, R::API, send(&call.broker, envelope).await)?,
         Err(error) => Err(error),
     };
+    let response = response.map_err(|error| with_hint_on_groups(error, &call.client));
     Ok((call, request, response))
+}
+
+/// The log of a controller that does not know groups cannot say why it refuses their members.
+fn with_hint_on_groups(error: ApiError, client: &Client) -> ApiError {
+    if error.code != ErrorCode::UnknownServerError || client.principal().groups.is_empty() {
+        return error;
+    }
+    let why = format!(
+        "{} Your login has groups, which a controller of Apache Kafka or of an earlier Corelog \
+         refuses; upgrade it, or log in without groups.",
+        error.message.as_deref().unwrap_or_default()
+    );
+    ApiError::new(error.code, why)
 }
 
 /// The same with a decoded response.

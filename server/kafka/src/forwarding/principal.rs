@@ -2,18 +2,25 @@
 //! the type and the name as compact strings, whether it logged in with a token, and tagged fields.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use corelog_security::groups::Groups;
 use corelog_security::principal::Principal;
 
 /// Corelog's tag for the salt of a SCRAM login. Readers that do not know it skip it.
 const LOGIN_SALT: usize = 32_034;
 
+/// Corelog's version for a principal with groups, whose names follow its own. A controller that
+/// does not know groups refuses the version. It would skip a tagged field, and so a group's DENY.
+const WITH_GROUPS: i16 = 32_257;
+
 /// Serializes a principal.
 pub(crate) fn encode_principal(principal: &Principal) -> Bytes {
     let mut bytes = BytesMut::new();
-    bytes.put_i16(0);
-    for text in [principal.kind(), principal.name()] {
-        put_varint(&mut bytes, text.len() + 1);
-        bytes.put_slice(text.as_bytes());
+    bytes.put_i16(if principal.groups.is_empty() { 0 } else { WITH_GROUPS });
+    put_text(&mut bytes, principal.kind());
+    put_text(&mut bytes, principal.name());
+    if !principal.groups.is_empty() {
+        put_varint(&mut bytes, principal.groups.names().len());
+        principal.groups.names().for_each(|name| put_text(&mut bytes, name));
     }
     bytes.put_u8(principal.is_token_authenticated.into());
     put_varint(&mut bytes, principal.login_salt.iter().len());
@@ -23,6 +30,11 @@ pub(crate) fn encode_principal(principal: &Principal) -> Bytes {
         bytes.put_slice(salt);
     }
     bytes.freeze()
+}
+
+fn put_text(bytes: &mut BytesMut, text: &str) {
+    put_varint(bytes, text.len() + 1);
+    bytes.put_slice(text.as_bytes());
 }
 
 fn put_varint(bytes: &mut BytesMut, mut number: usize) {
@@ -35,9 +47,14 @@ fn put_varint(bytes: &mut BytesMut, mut number: usize) {
 
 /// Reads a principal. Its only known tagged field is the salt.
 pub(crate) fn decode_principal(mut bytes: Bytes) -> Option<Principal> {
-    bytes.try_get_i16().ok().filter(|version| *version == 0)?;
+    let version = bytes.try_get_i16().ok().filter(|version| [0, WITH_GROUPS].contains(version))?;
     let (kind, name) = (text(&mut bytes)?, text(&mut bytes)?);
     let mut principal = Principal::new(&kind, &name);
+    if version == WITH_GROUPS {
+        let count = varint(&mut bytes)?;
+        let groups = Groups::new((0..count).map_while(|_| text(&mut bytes))).ok();
+        principal.groups = groups.filter(|groups| groups.names().len() == count)?;
+    }
     principal.is_token_authenticated = bytes.try_get_u8().ok()? != 0;
     for _ in 0..varint(&mut bytes)? {
         let (tag, length) = (varint(&mut bytes)?, varint(&mut bytes)?);
@@ -84,7 +101,9 @@ mod tests {
         let mut by_scram = Principal::user("a");
         by_scram.login_salt = Some([7; 200].into());
         let long = Principal::new("Group", &"x".repeat(300));
-        for principal in [by_token, by_scram, long, Principal::user("")] {
+        let member = Principal::user("a").in_groups(Groups::new(["é", "b:c"]).expect("few"));
+        assert!(!encode_principal(&member).starts_with(&[0, 0]), "Kafka would ignore the groups");
+        for principal in [by_token, by_scram, long, member, Principal::user("")] {
             let bytes = encode_principal(&principal);
             assert_eq!(decode_principal(bytes.clone()), Some(principal));
             assert!((0..bytes.len()).all(|end| decode_principal(bytes.slice(..end)).is_none()));

@@ -219,12 +219,12 @@ impl Settings<'_> {
         for one in &records {
             merged.replay(one).map_err(|why| format!("an ACL cannot be restored: {why}"))?;
         }
-        let subject = Subject { principal: &operator.principal, host: &operator.host };
+        let Operator { principal, groups, host } = operator;
+        let subject = Subject { principal, groups, host };
         for right in RIGHTS {
             match merged.acls().authorize(policy, subject, right, ResourceType::Cluster, CLUSTER) {
                 decision if decision.is_allowed() => {}
                 Decision::Acl(acl) => {
-                    let principal = subject.principal;
                     return Err(format!(
                         "the backup's ACL {acl} would lock out {principal}; restore as another \
                          user, or add this one to super.users"

@@ -63,7 +63,7 @@ pub trait Logins: Send + Sync + 'static {
         &'a self,
         peer: SocketAddr,
         header: &'a str,
-    ) -> BoxFuture<'a, Result<Option<Arc<str>>, ApiError>>;
+    ) -> BoxFuture<'a, Result<Option<Principal>, ApiError>>;
 
     /// Whether bearer tokens are accepted.
     fn takes_tokens(&self) -> bool;
@@ -77,7 +77,7 @@ pub struct Admission {
     pub(crate) tls: Option<Arc<TlsServer>>,
     logins: Option<Box<dyn Logins>>,
     /// The principal of each accepted header, and the time of its check.
-    accepted: BriefCache<Box<str>, (Arc<str>, Instant)>,
+    accepted: BriefCache<Box<str>, (Principal, Instant)>,
     /// Unknown credentials queue by address, and known ones apart from those by principal. A flood
     /// of wrong passwords thus delays only the first logins from its own address.
     first_logins: [Mutex<()>; QUEUES],
@@ -101,7 +101,7 @@ impl Admission {
     pub(crate) fn of_connection(
         &self,
         chain: Option<&[CertificateDer<'_>]>,
-    ) -> Result<Option<Arc<str>>, ApiError> {
+    ) -> Result<Option<Principal>, ApiError> {
         let principal = match &self.tls {
             Some(tls) if chain.is_none() && tls.client_auth() == ClientAuth::Required => {
                 Err("A client certificate is required; send one".to_owned())
@@ -110,15 +110,15 @@ impl Admission {
             Some(tls) => tls.principal(chain),
             None => Ok(Principal::anonymous()),
         };
-        principal.map(|one| Some(one.as_str().into())).map_err(|why| ApiError::new(40301, why))
+        principal.map(Some).map_err(|why| ApiError::new(40301, why))
     }
 
     /// The principal of credentials that were accepted recently.
-    pub(crate) fn known(&self, header: Option<&HeaderValue>) -> Option<Arc<str>> {
+    pub(crate) fn known(&self, header: Option<&HeaderValue>) -> Option<Principal> {
         self.fresh(header?.to_str().ok()?, Instant::now())
     }
 
-    fn fresh(&self, header: &str, now: Instant) -> Option<Arc<str>> {
+    fn fresh(&self, header: &str, now: Instant) -> Option<Principal> {
         let (principal, checked) = self.accepted.get(header, now)?;
         (now - checked < LOGIN_LIFETIME).then_some(principal)
     }
@@ -128,7 +128,7 @@ impl Admission {
         &self,
         peer: SocketAddr,
         header: Option<HeaderValue>,
-    ) -> Result<Arc<str>, Box<Response>> {
+    ) -> Result<Principal, Box<Response>> {
         let logins = self.logins.as_deref().expect("the connection has no principal");
         let header = header.as_ref().and_then(|header| header.to_str().ok());
         let Some(header) = header else { return Err(challenge(logins).into()) };
@@ -144,7 +144,7 @@ impl Admission {
         &self,
         peer: SocketAddr,
         header: &str,
-    ) -> Result<Option<Arc<str>>, ApiError> {
+    ) -> Result<Option<Principal>, ApiError> {
         let logins = self.logins.as_deref().expect("the connection has no principal");
         let principal = match self.fresh(header, Instant::now()) {
             None if header.len() <= HEADER_BYTES => self.check(logins, peer, header).await?,
@@ -172,9 +172,9 @@ impl Admission {
         logins: &dyn Logins,
         peer: SocketAddr,
         header: &str,
-    ) -> Result<Option<Arc<str>>, ApiError> {
+    ) -> Result<Option<Principal>, ApiError> {
         let queue = match (self.accepted.get(header, Instant::now()), peer.ip()) {
-            (Some((principal, _)), _) => &self.renewals[queue_of(principal.as_bytes())],
+            (Some((principal, _)), _) => &self.renewals[queue_of(principal.as_str().as_bytes())],
             (None, IpAddr::V4(address)) => &self.first_logins[queue_of(&address.octets())],
             // One host may have a whole /64.
             (None, IpAddr::V6(address)) => &self.first_logins[queue_of(&address.octets()[..8])],
@@ -220,12 +220,10 @@ mod tests {
             &'a self,
             _: SocketAddr,
             header: &'a str,
-        ) -> BoxFuture<'a, Result<Option<Arc<str>>, ApiError>> {
+        ) -> BoxFuture<'a, Result<Option<Principal>, ApiError>> {
             match header {
                 "slow" => Box::pin(pending()),
-                _ => {
-                    Box::pin(async move { Ok(header.starts_with("User:").then(|| header.into())) })
-                }
+                _ => Box::pin(async move { Ok(header.strip_prefix("User:").map(Principal::user)) }),
             }
         }
 
@@ -244,7 +242,7 @@ mod tests {
         let check = |host, header| admission.check(&Users, ([127, 0, 0, host], 1).into(), header);
         let checked = Instant::now() - LOGIN_LIFETIME;
         for header in ["User:known", "removed"] {
-            admission.accepted.insert(header.into(), ("User:known".into(), checked), checked);
+            admission.accepted.insert(header.into(), (Principal::user("known"), checked), checked);
         }
         let mut flood = Box::pin(check(1, "slow"));
         assert!(flood.as_mut().now_or_never().is_none());

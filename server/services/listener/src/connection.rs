@@ -19,6 +19,7 @@ use axum::http::header::{
 use axum::http::{HeaderMap, HeaderValue, Method, Request, StatusCode, Version};
 use axum::response::{IntoResponse, Response};
 use corelog_client::nonblocking::Caller;
+use corelog_security::principal::Principal;
 use corelog_security::session::printable;
 use corelog_security::tls::explain;
 use hyper::body::{Frame, Incoming, SizeHint};
@@ -122,7 +123,7 @@ struct Connection {
     peer: SocketAddr,
     activity: Arc<Activity>,
     /// `None` if each request logs in.
-    principal: Result<Option<Arc<str>>, ApiError>,
+    principal: Result<Option<Principal>, ApiError>,
     login: RequestLogin,
 }
 
@@ -131,7 +132,7 @@ impl Connection {
         site: Arc<Site>,
         peer: SocketAddr,
         activity: Arc<Activity>,
-        principal: Result<Option<Arc<str>>, ApiError>,
+        principal: Result<Option<Principal>, ApiError>,
     ) -> Connection {
         Connection { site, peer, activity, principal, login: RequestLogin::default() }
     }
@@ -246,7 +247,7 @@ impl Connection {
         if matches!(self.principal, Ok(None)) {
             self.login.set(header.cloned());
         }
-        let caller = Caller { principal, address: self.peer.ip() };
+        let caller = Caller::new(&principal, self.peer.ip());
         self.activity.admit(Tenant::of(&caller));
         request.extensions_mut().insert(caller);
         request.extensions_mut().insert(admission.scheme());

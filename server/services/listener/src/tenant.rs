@@ -89,6 +89,8 @@ pub(crate) fn is_ahead() -> bool {
 
 #[cfg(test)]
 mod tests {
+    use corelog_security::principal::Principal;
+
     use super::*;
 
     #[tokio::test]
@@ -98,8 +100,8 @@ mod tests {
             (ANONYMOUS, "192.0.2.1", "User:ANONYMOUS at 192.0.2.1"),
             (ANONYMOUS, "2001:db8::7", "User:ANONYMOUS at 2001:db8::"),
         ] {
-            let caller =
-                Caller { principal: principal.into(), address: address.parse().expect(address) };
+            let principal = Principal::parse(principal).expect(principal);
+            let caller = Caller::new(&principal, address.parse().expect(address));
             let request = async { spawn(async { Tenant::current().name() }).await };
             assert_eq!(&*Tenant::of(&caller).scope(request).await.expect("a name"), expected);
         }

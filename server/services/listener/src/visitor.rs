@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use corelog_client::nonblocking::Caller;
+use corelog_security::principal::Principal;
 
 use crate::activity::Activity;
 use crate::admission::{Admission, Scheme};
@@ -23,7 +24,7 @@ pub enum LoginBy {
 #[derive(Clone)]
 pub struct Visitor {
     pub(crate) peer: SocketAddr,
-    pub(crate) principal: Option<Arc<str>>,
+    pub(crate) principal: Option<Principal>,
     pub(crate) admission: Arc<Admission>,
     pub(crate) activity: Arc<Activity>,
 }
@@ -32,7 +33,7 @@ impl Visitor {
     /// The principal of the connection's certificate, or the anonymous one. `None` if the client
     /// must log in.
     #[must_use]
-    pub fn principal(&self) -> Option<Arc<str>> {
+    pub fn principal(&self) -> Option<Principal> {
         self.principal.clone()
     }
 
@@ -56,15 +57,15 @@ impl Visitor {
     ///
     /// # Panics
     /// The connection has a principal.
-    pub async fn log_in(&self, header: &str) -> Result<Option<Arc<str>>, ApiError> {
+    pub async fn log_in(&self, header: &str) -> Result<Option<Principal>, ApiError> {
         self.admission.principal_of(self.peer, header).await
     }
 
     /// The router has found the caller. Until now the request has had the deadline of a request's
     /// head, and its connection has been among the first to be evicted.
     #[must_use]
-    pub fn admit(&self, principal: Arc<str>) -> Caller {
-        let caller = Caller { principal, address: self.peer.ip() };
+    pub fn admit(&self, principal: &Principal) -> Caller {
+        let caller = Caller::new(principal, self.peer.ip());
         self.activity.admit(Tenant::of(&caller));
         caller
     }

@@ -20,6 +20,7 @@ messages! {
         32_031 => acting_node_id: i32 [3..] = -1,
         32_032 => caller_principal: Option<Str> [3..],
         32_033 => caller_address: Option<Str> [3..],
+        32_257 => caller_groups: Vec<Str> [3..],
     }
 
     /// The served APIs and the features that are switched on.
@@ -37,6 +38,8 @@ messages! {
         // Ours. A broker that lacks the request's fields sets neither.
         32_032 => is_acting: bool [3..],
         32_033 => refuses_acting: bool [3..],
+        // Ours. An earlier release acts for a caller without its groups.
+        32_257 => applies_groups: bool [3..],
     }
 
     /// An API with its versions.

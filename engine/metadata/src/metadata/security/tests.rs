@@ -93,7 +93,7 @@ fn a_stored_range_denies_at_every_level_and_allows_once_the_level_is_raised() {
     let mut image = image(30);
     (1..).zip(&stored).for_each(|(id, acl)| image.replay(&acl_record([id; 16], acl)).unwrap());
     let (policy, version) = (Policy::default(), image.acls_version());
-    let ann = Subject { principal: "User:ann", host: "10.0.0.1" };
+    let ann = Subject { principal: "User:ann", groups: &[], host: "10.0.0.1" };
     for (level, allows) in [(30, false), (31, false), (32, true)] {
         image.replay(&Record::FeatureLevel { name: METADATA_VERSION.into(), level }).unwrap();
         create(&mut image, Vec::new()).expect("a snapshot");
@@ -116,7 +116,7 @@ fn an_allow_for_everybody_neither_is_one_by_name_nor_masks_it() {
         (vec![all, acl("*")], true),
         (vec![denial, ranged], false),
     ] {
-        let (mut image, ann) = (image(32), Subject { principal: "User:ann", host: "10.0.0.1" });
+        let (mut image, ann) = (image(32), Subject { principal: "User:ann", groups: &[], host: "10.0.0.1" });
         create(&mut image, acls.clone()).expect("results");
         let found = image.acls().allows_by_name(ann, Operation::Read, ResourceType::Topic, "t");
         assert_eq!(found, expected, "{acls:?}");
@@ -146,7 +146,7 @@ fn acls_have_limits() {
 #[test]
 fn an_acl_with_an_unknown_code_fails_closed() {
     let policy = Policy { allows_without_acl: true, ..Policy::default() };
-    let ann = Subject { principal: "User:ann", host: "::1" };
+    let ann = Subject { principal: "User:ann", groups: &[], host: "::1" };
     for field in ["pattern_type", "operation", "permission_type"] {
         for permission in [Permission::Allow, Permission::Deny] {
             let Record::Other(mut record) = acl_record([1; 16], &Acl { permission, ..acl("t") })

@@ -74,7 +74,8 @@ pub(crate) struct Mock {
 }
 
 pub(crate) fn caller(name: &str) -> Identity {
-    Identity::Caller(Caller { principal: name.into(), address: [127, 0, 0, 1].into() })
+    let groups = corelog_security::groups::Groups::default();
+    Identity::Caller(Caller { principal: name.into(), groups, address: [127, 0, 0, 1].into() })
 }
 
 /// Brokers 1 to 3, and `t` with these leaders and epochs.

@@ -89,6 +89,7 @@ impl NodeConnector {
             acting_node_id: self.node_id,
             caller_principal: caller.map(|caller| (*caller.principal).into()),
             caller_address: caller.map(|caller| caller.address.to_string().into()),
+            caller_groups: caller.iter().flat_map(|it| it.groups.names()).map(Into::into).collect(),
             ..ApiVersionsRequest::default()
         }
     }
@@ -99,7 +100,7 @@ impl NodeConnector {
         caller: Option<&Caller>,
         response: &ApiVersionsResponse,
     ) -> Result<(), ClientError> {
-        match caller.and_then(|_| refusal(response, self.has_authorizer)) {
+        match caller.and_then(|it| refusal(response, self.has_authorizer, !it.groups.is_empty())) {
             Some(why) => Err(ClientError::Caller { address: address.into(), why: why.into() }),
             None => Ok(()),
         }
@@ -130,8 +131,16 @@ impl NodeConnector {
 
 /// Why a caller must not use a connection. Without an authorizer the node's own login has no more
 /// rights than the caller.
-fn refusal(response: &ApiVersionsResponse, has_authorizer: bool) -> Option<&'static str> {
+fn refusal(response: &ApiVersionsResponse, has_authorizer: bool, has_groups: bool) -> Option<&'static str> {
     match response {
+        ApiVersionsResponse { is_acting: true, applies_groups: false, .. }
+            if has_authorizer && has_groups =>
+        {
+            Some(
+                "it is an earlier Corelog, which cannot apply the ACLs of the caller's groups; \
+                 upgrade that broker, or move the leadership to another",
+            )
+        }
         ApiVersionsResponse { is_acting: true, .. } => None,
         ApiVersionsResponse { refuses_acting: true, .. } => Some(
             "it has refused this node; give the nodes' principal ClusterAction on the cluster, and \
@@ -175,7 +184,15 @@ mod tests {
             (false, false, false, true),
         ] {
             let response = ApiVersionsResponse { is_acting, refuses_acting, ..Default::default() };
-            assert_eq!(refusal(&response, has_authorizer).is_none(), is_usable, "{response:?}");
+            assert_eq!(refusal(&response, has_authorizer, false).is_none(), is_usable, "{response:?}");
+        }
+    }
+
+    #[test]
+    fn a_caller_never_loses_its_groups() {
+        for applies_groups in [true, false] {
+            let response = ApiVersionsResponse { is_acting: true, applies_groups, ..Default::default() };
+            assert_eq!(refusal(&response, true, true).is_none(), applies_groups);
         }
     }
 }

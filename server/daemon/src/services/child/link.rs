@@ -9,12 +9,13 @@ use std::time::Duration;
 
 use corelog_client::nonblocking::Caller;
 use corelog_http_listener::{ApiError, FairPermit, FairSemaphore, Logins};
+use corelog_security::principal::Principal;
 use futures_util::future::BoxFuture;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
 
 use crate::services::channel::Packet;
-use crate::services::messages::{Answer, CallerName, Question, ToBroker};
+use crate::services::messages::{Answer, CallerName, Member, Question, ToBroker};
 
 /// Open questions of each kind. Logins are slow, and must not delay questions about rights.
 const OPEN_LOGINS: usize = 8;
@@ -66,7 +67,7 @@ impl Link {
 }
 
 pub(super) fn name_of(caller: &Caller) -> CallerName {
-    (caller.principal.to_string(), caller.address)
+    (Member::new(&caller.principal, &caller.groups), caller.address)
 }
 
 pub(super) fn unavailable() -> ApiError {
@@ -86,11 +87,11 @@ impl Logins for BrokerLogins {
         &'a self,
         peer: SocketAddr,
         header: &'a str,
-    ) -> BoxFuture<'a, Result<Option<Arc<str>>, ApiError>> {
+    ) -> BoxFuture<'a, Result<Option<Principal>, ApiError>> {
         let question = Question::Login { listener: self.listener, peer, header: header.to_owned() };
         Box::pin(async move {
             match self.link.ask(question).await {
-                Answer::Login(principal) => Ok(principal.map(Arc::from)),
+                Answer::Login(member) => Ok(member.as_ref().and_then(Member::decode)),
                 Answer::Rights(_) | Answer::Debt(_) | Answer::Unavailable => Err(unavailable()),
             }
         })

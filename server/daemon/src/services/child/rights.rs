@@ -38,7 +38,9 @@ impl BrokerRights {
     }
 
     fn is_unrestricted(&self, caller: &Caller) -> bool {
-        self.super_users.as_ref().is_none_or(|all| all.iter().any(|one| **one == *caller.principal))
+        let groups = caller.groups.principals();
+        let is_listed = |one: &String| **one == *caller.principal || groups.contains(one);
+        self.super_users.as_ref().is_none_or(|all| all.iter().any(is_listed))
     }
 
     async fn decide(

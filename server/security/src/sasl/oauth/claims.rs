@@ -5,6 +5,7 @@ use std::slice;
 
 use serde_json::Value;
 
+use super::group_claim::groups;
 use super::jws::first_mistyped;
 use crate::principal::Principal;
 use crate::properties::{Properties, SettingError};
@@ -12,6 +13,7 @@ use crate::sasl::quoted;
 
 const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
 const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
+const GROUPS: &str = "sasl.oauthbearer.groups.claim.name";
 
 /// A listener's settings for claims.
 pub(super) struct ClaimRules {
@@ -22,6 +24,8 @@ pub(super) struct ClaimRules {
     skew_seconds: i64,
     subject_claim: String,
     scope_claim: String,
+    /// `None` if groups do not count.
+    groups_claim: Option<String>,
 }
 
 impl ClaimRules {
@@ -36,6 +40,7 @@ impl ClaimRules {
             skew_seconds: properties.parse("sasl.oauthbearer.clock.skew.seconds", 30_u32)?.into(),
             subject_claim: claim("sub"),
             scope_claim: claim("scope"),
+            groups_claim: properties.text(GROUPS).map(str::to_owned),
         };
         for (claim, setting) in rules.unverified() {
             let waiver = setting.replace("expected", "allow.unverified");
@@ -83,7 +88,9 @@ impl ClaimRules {
                 "has a malformed {claim} claim: empty, repeated or no text"
             )));
         }
-        Ok((Principal::user(subject), expiry_ms))
+        let groups = self.groups_claim.as_ref().map(|name| groups(claims, name)).transpose();
+        let groups = groups.map_err(fault)?.unwrap_or_default();
+        Ok((Principal::user(subject).in_groups(groups), expiry_ms))
     }
 
     fn has_audience(&self, claim: &Value) -> bool {

@@ -1,6 +1,7 @@
 //! OAUTHBEARER (RFC 7628): the server's checks of a client's message and of its JWT's claims.
 
 mod claims;
+mod group_claim;
 mod http;
 mod jwks;
 mod jws;

@@ -30,8 +30,9 @@ const UPKEEP: Duration = Duration::from_secs(5);
 const UNREAD: Duration = Duration::from_secs(10);
 
 /// The creator's principal, the group, and the instance's name. So no user can reach, or take the
-/// name of, another user's instance.
-type Key = (Arc<str>, String, String);
+/// name of, another user's instance. Last come the groups of the creator's login, whose rights the
+/// instance has: it ends for a user who leaves one.
+type Key = (Arc<str>, String, String, Option<Arc<[String]>>);
 
 /// An instance with its connections for fetches.
 pub(crate) struct Consumer {
@@ -175,5 +176,6 @@ impl Consumers {
 }
 
 fn key(context: &Context, group: &str, name: &str) -> Key {
-    (Arc::clone(&context.caller.principal), group.to_owned(), name.to_owned())
+    let caller = &context.caller;
+    (Arc::clone(&caller.principal), group.to_owned(), name.to_owned(), caller.groups.shared())
 }

@@ -46,9 +46,7 @@ impl ConsumerGroup {
             return;
         }
         let (is_new, known) = (regex != before, self.viewers.members.get(id));
-        let is_same = |known: &Known| {
-            known.viewer.principal == viewer.principal && known.viewer.host == viewer.host
-        };
+        let is_same = |known: &Known| known.viewer.identity() == viewer.identity();
         if !is_new && known.is_some_and(is_same) {
             return;
         }
