@@ -1,7 +1,7 @@
 //! The names of security settings, with and without the prefix of a listener.
 
 use crate::rows::security_settings::{ACCESS, SASL, TLS};
-use crate::rows::service_settings::CONNECT_CLUSTERS;
+use crate::rows::service_settings::SECRETS;
 use crate::setting::{Setting, UpdateMode};
 
 const PREFIX: &str = "listener.name.";
@@ -38,7 +38,7 @@ pub(crate) fn find(name: &str) -> Option<&'static Setting> {
 /// Whether the value of this setting is a password or a key.
 #[must_use]
 pub(crate) fn is_secret(name: &str) -> bool {
-    name == CONNECT_CLUSTERS || find(name).is_some_and(|row| row.secret)
+    SECRETS.contains(&name) || find(name).is_some_and(|row| row.secret)
 }
 
 /// Whether this is a security setting that cannot be a dynamic config.
@@ -51,7 +51,7 @@ pub fn is_static(name: &str) -> bool {
 /// `text` up to the end of the first name of a secret in it: a wrong separator or a stray
 /// backslash puts the secret behind its name into another name or value.
 pub(crate) fn redact(text: &str) -> String {
-    let names = rows().filter(|row| row.secret).map(|row| row.name).chain([CONNECT_CLUSTERS]);
+    let names = rows().filter(|row| row.secret).map(|row| row.name).chain(SECRETS);
     let ends = names.filter_map(|name| Some(text.find(name)? + name.len()));
     match ends.min().filter(|end| *end < text.len()) {
         Some(end) => format!("{}(hidden)", &text[..end]),

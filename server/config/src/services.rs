@@ -5,7 +5,7 @@ use corelog_security::secret::Secret;
 
 use crate::origin::Origin;
 use crate::problem::{Problem, Wrong};
-use crate::rows::service_settings::CONNECT_CLUSTERS;
+use crate::rows::service_settings::{CONNECT_CLUSTERS, OIDC_SECRET};
 use crate::settings::Settings;
 use crate::{form, roles};
 
@@ -163,6 +163,32 @@ pub struct ConsoleSettings {
     pub session_lifetime_ms: u64,
     /// `console.connect.clusters`: each name with its comma-separated URLs.
     pub connect_clusters: Vec<(String, Secret)>,
+    /// `None` without `console.oidc.issuer`.
+    pub oidc: Option<OidcSettings>,
+}
+
+/// The console as a client of an OpenID provider.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OidcSettings {
+    /// `console.oidc.issuer`
+    pub issuer: String,
+    /// `console.oidc.client.id`
+    pub client_id: String,
+    /// `console.oidc.client.secret`; empty for a public client.
+    pub client_secret: Secret,
+    /// `console.oidc.scopes`
+    pub scopes: Vec<String>,
+}
+
+impl OidcSettings {
+    pub(crate) fn of(s: &Settings) -> Option<OidcSettings> {
+        Some(OidcSettings {
+            issuer: s.optional_text("console.oidc.issuer")?.to_owned(),
+            client_id: s.exposed("console.oidc.client.id"),
+            client_secret: s.exposed(OIDC_SECRET).into(),
+            scopes: s.list("console.oidc.scopes").to_vec(),
+        })
+    }
 }
 
 impl ConsoleSettings {
@@ -178,6 +204,7 @@ impl ConsoleSettings {
             session_idle_ms: s.count("console.session.idle.ms"),
             session_lifetime_ms: s.count("console.session.lifetime.ms"),
             connect_clusters: clusters.into_iter().map(cluster).collect(),
+            oidc: OidcSettings::of(s),
         }
     }
 }

@@ -4,8 +4,11 @@ use crate::setting::{Form, Kind, LONG_MAX, Setting, Unit, long, row};
 
 const PROTOCOLS: Kind = Kind::Choice(&["auto", "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"]);
 
-/// The only secret among these settings: a URL may hold a password.
+/// A secret, since a URL may hold a password.
 pub(crate) const CONNECT_CLUSTERS: &str = "console.connect.clusters";
+pub(crate) const OIDC_SECRET: &str = "console.oidc.client.secret";
+/// The secrets among these settings.
+pub(crate) const SECRETS: [&str; 2] = [CONNECT_CLUSTERS, OIDC_SECRET];
 
 pub(crate) const SERVICES: &[Setting] = &[
     row("schema.registry.listener", Kind::Text(Form::HostPortOrOff)).default("off").doc(
@@ -77,6 +80,18 @@ pub(crate) const SERVICES: &[Setting] = &[
     row("console.session.lifetime.ms", long(1000, LONG_MAX).of(Unit::Millis))
         .default("12h")
         .doc("A session of the console ends this long after its login."),
+    row("console.oidc.issuer", Kind::Text(Form::Url)).doc(
+        "Turns on the console's single sign-on through this OpenID provider. It must equal the \
+         `iss` claim of the provider's tokens, also in a final slash.",
+    ),
+    row("console.oidc.client.id", Kind::Text(Form::Any))
+        .doc("The console's client id at that provider."),
+    Setting { secret: true, ..row(OIDC_SECRET, Kind::Text(Form::Free)) }
+        .doc("Its client secret. Unset, the console is a public client."),
+    row("console.oidc.scopes", Kind::List(Form::Any)).default("profile,email").doc(
+        "The scopes that the console asks for besides `openid`. Some providers need `groups` for \
+         the groups, and `offline_access` to renew a session.",
+    ),
     Setting { secret: true, ..row(CONNECT_CLUSTERS, Kind::Text(Form::ConnectClusters)) }.doc(
         "The Kafka Connect clusters that the console shows, such as `main=http://connect:8083`. \
          A vertical bar separates the URLs of one cluster's workers. A URL may hold \

@@ -5,19 +5,21 @@ use corelog_security::nodes::NodePrincipals;
 use corelog_security::principal::Principal;
 use corelog_security::properties::SettingError;
 use corelog_security::protocol::SecurityProtocol;
+use corelog_security::sasl::OpenIdProvider;
 
 use super::{BROKER_MECHANISM, CLIENT_AUTH, CONTROLLER_MECHANISM, HTTP, JAAS, first_origin, names};
 use crate::notice::{Detail, Notice};
 use crate::origin::Origin;
 use crate::problem::{Problem, Wrong};
 use crate::rows::security_settings::ACCESS;
-use crate::services::{self, SERVICES};
+use crate::services::{self, CONSOLE, OidcSettings, SERVICES};
 use crate::setting::Effect;
 use crate::settings::Settings;
 use crate::{listener, roles};
 
 const SUPER_USERS: &str = "super.users";
 const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
+const OIDC_ISSUER: &str = "console.oidc.issuer";
 const MAP: &str = "listener.security.protocol.map";
 
 /// The listeners that this node opens or connects to.
@@ -74,6 +76,9 @@ pub(crate) fn faults(s: &Settings) -> Vec<Problem> {
     if let Some((fault, remedy)) = node_principals_fault(s) {
         add(&[super::NODE_PRINCIPALS], fault, remedy.to_owned());
     }
+    if let Err(SettingError { setting, fault, remedy }) = check_oidc(s) {
+        add(&[&setting, OIDC_ISSUER], fault, remedy);
+    }
     let all = in_use(s);
     let map = s.text(MAP).to_ascii_uppercase();
     let maps_secured =
@@ -96,6 +101,30 @@ pub(crate) fn faults(s: &Settings) -> Vec<Problem> {
         }
     }
     faults
+}
+
+/// A node without a console ignores these settings, so that all nodes can share a file.
+fn check_oidc(s: &Settings) -> Result<(), SettingError> {
+    const CLIENT_ID: &str = "console.oidc.client.id";
+    let console = super::services::listeners(s).into_iter().find(|one| one.service == CONSOLE);
+    let Some(EndpointSettings { protocol, properties, .. }) = console.map(|it| it.endpoint) else {
+        return Ok(());
+    };
+    match OidcSettings::of(s) {
+        None if s.origin(CLIENT_ID) == Origin::Default => Ok(()),
+        None => Err(SettingError::new(CLIENT_ID, "there is no provider", "set console.oidc.issuer")),
+        Some(oidc) if oidc.client_id.is_empty() => {
+            let remedy = "register the console at the provider, and set it to that client's id";
+            Err(SettingError::new(CLIENT_ID, "console.oidc.issuer requires it", remedy))
+        }
+        Some(_) if !protocol.uses_sasl() => {
+            let fault = format!("a console with the protocol {} has no login", protocol.name());
+            let remedy = "set console.security.protocol to SASL_SSL, or to SASL_PLAINTEXT behind a \
+                          proxy with TLS";
+            Err(SettingError::new(OIDC_ISSUER, fault, remedy))
+        }
+        Some(oidc) => OpenIdProvider::check(&oidc.issuer, &properties.with_prefix("oauthbearer.")),
+    }
 }
 
 fn node_principals_fault(s: &Settings) -> Option<(String, &'static str)> {

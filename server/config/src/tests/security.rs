@@ -231,6 +231,7 @@ fn secrets_are_in_no_report_description_or_debug_text() {
             "num.partitions=3\\\nssl.key.password=hunter2",
             "plugin.password=hunter2",
             "console.connect.clusters=a=http://u:hunter2@a",
+            "console.oidc.client.secret=hunter2",
             "num.partitions=${env:SECRET}",
             "ssl.keystore.location=/${env:SECRET}",
             "super.users=User:${env:SECRET}",

@@ -37,6 +37,8 @@ fn services_are_off_unless_they_are_set_or_implied() {
 
 #[test]
 fn unusable_settings_are_refused() {
+    const SSO: &str = "console.listener=:1\nconsole.oidc.client.id=c\n\
+                       console.oidc.client.secret=pepper\nconsole.oidc.issuer=";
     for (file, expected) in [
         ("rest.listener=8082", "HOST:PORT"),
         ("rest.listener=http://a:8082", "HOST:PORT"),
@@ -51,6 +53,11 @@ fn unusable_settings_are_refused() {
         ("console.connect.clusters=a=u:pepper@a:8083", "NAME=URL"),
         ("console.connect.clusters=a=http://u:pepper/@a", "NAME=URL"),
         ("console.connect.clusters=a=http://a,a=http://b", "each name once"),
+        ("console.oidc.issuer=idp.example", "a URL"),
+        ("console.listener=:1\nconsole.oidc.client.id=c", "set console.oidc.issuer"),
+        ("console.listener=:1\nconsole.oidc.issuer=https://a", "console.oidc.client.id"),
+        (&format!("{SSO}https://a"), "PLAINTEXT has no login"),
+        (&format!("console.security.protocol=SASL_PLAINTEXT\n{SSO}http://a"), "use https:"),
         ("services.memory.bytes=1MiB", "256"),
         (&format!("{CONTROLLER}rest.listener=:1"), "the REST proxy needs a broker"),
     ] {

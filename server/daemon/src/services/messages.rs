@@ -64,6 +64,17 @@ pub(super) struct ConsoleSetup {
     pub(super) session_lifetime_ms: u64,
     /// Each name with its URLs.
     pub(super) connect_clusters: Vec<(String, String)>,
+    pub(super) oidc: Option<OidcSetup>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct OidcSetup {
+    pub(super) issuer: String,
+    pub(super) client_id: String,
+    pub(super) client_secret: String,
+    pub(super) scopes: Vec<String>,
+    /// The settings of the console's listener for OAUTHBEARER.
+    pub(super) properties: BTreeMap<String, String>,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use corelog_config::broker::Config;
 use corelog_config::loggers::Logger;
 use corelog_config::services::{
-    CONSOLE, ConsoleSettings, REGISTRY, RegistrySettings, ServiceSettings,
+    CONSOLE, ConsoleSettings, OidcSettings, REGISTRY, RegistrySettings, ServiceSettings,
 };
 use corelog_core::metadata::image::Address;
 use corelog_security::endpoint::{EndpointSettings, NodeSecurity};
@@ -15,7 +15,7 @@ use tracing::level_filters::LevelFilter;
 
 use super::memory;
 use super::messages::{
-    ConsoleSetup, EncodedStores, ListenerSetup, Live, NodeLogin, Setup, exposed,
+    ConsoleSetup, EncodedStores, ListenerSetup, Live, NodeLogin, OidcSetup, Setup, exposed,
 };
 use super::ports::Port;
 
@@ -117,6 +117,7 @@ impl SetupSource {
             connect_clusters: clusters
                 .map(|(name, urls)| (name, urls.expose().to_owned()))
                 .collect(),
+            oidc: settings.oidc.zip(own).map(|(settings, own)| oidc(settings, &own.endpoint)),
         }
     }
 
@@ -149,6 +150,16 @@ fn login(settings: &EndpointSettings) -> NodeLogin {
         protocol: settings.protocol.name().to_owned(),
         properties: exposed(&settings.properties),
     }
+}
+
+fn oidc(settings: OidcSettings, listener: &EndpointSettings) -> OidcSetup {
+    let OidcSettings { issuer, client_id, client_secret, scopes } = settings;
+    // The child needs no key of the listener, and no password of its users.
+    let parts = ["oauthbearer.", "sasl.login.", "auth.login.config", "ssl.default.", "ssl.crl."];
+    let mut properties = exposed(&listener.properties);
+    properties.retain(|name, _| parts.iter().any(|part| name.contains(part)));
+    let client_secret = client_secret.expose().to_owned();
+    OidcSetup { issuer, client_id, client_secret, scopes, properties }
 }
 
 fn controllers(config: &Config) -> Vec<String> {

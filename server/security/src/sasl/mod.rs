@@ -21,6 +21,7 @@ pub use client::{ClientExchange, SaslClient};
 pub use http_login::HttpLogin;
 pub use jaas::Module as LoginModule;
 pub use kerberos::Rules as KerberosRules;
+pub use oauth::{IdToken, OpenIdProvider, ProviderError};
 use scram::{ScramCredential, ScramMechanism};
 pub use server::{SaslServer, ServerExchange};
 

@@ -16,6 +16,7 @@ use crate::jobs::Jobs;
 use crate::pool::Pool;
 use crate::run::Run;
 use crate::sessions::{Expiry, Sessions};
+use crate::sso::{Sso, SsoSettings};
 
 /// The settings `console.*`, and the facts that the page shows about its node.
 #[derive(Clone, Debug)]
@@ -38,6 +39,8 @@ pub struct Settings {
     pub session_lifetime: Duration,
     /// `console.connect.clusters`: each name with its comma-separated URLs.
     pub connect_clusters: Vec<(String, Secret)>,
+    /// `console.oidc.*`, if single sign-on is on.
+    pub sso: Option<SsoSettings>,
 }
 
 /// What the process of the services provides.
@@ -62,6 +65,7 @@ pub(crate) struct Console {
     pub(crate) registry: Router,
     pub(crate) rights: Arc<dyn Rights>,
     pub(crate) pool: Arc<Pool>,
+    pub(crate) sso: Option<Arc<Sso>>,
     sessions: Mutex<Sessions>,
     jobs: Mutex<Jobs<Arc<Run>>>,
     exports: Mutex<Exports>,
@@ -73,6 +77,7 @@ impl Console {
         let expiry = Expiry { idle: settings.session_idle, lifetime: settings.session_lifetime };
         let (sessions, jobs) = (Mutex::new(Sessions::new(expiry)), Mutex::new(Jobs::new()));
         let (pool, exports) = (Pool::new(report_stacks), Mutex::default());
+        let sso = settings.sso.clone().map(|settings| Sso::new(settings, pool.clone()));
         Arc::new(Console {
             settings,
             commands,
@@ -80,6 +85,7 @@ impl Console {
             registry,
             rights,
             pool,
+            sso,
             sessions,
             jobs,
             exports,

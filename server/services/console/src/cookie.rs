@@ -1,4 +1,4 @@
-//! The cookie with the id of a session.
+//! The cookies with the id of a session, and with a login at the OpenID provider.
 //!
 //! A browser shares cookies among all ports of a host. The name has the port, so that the consoles
 //! of several nodes on one host keep their own sessions.
@@ -7,17 +7,25 @@ use axum::http::header::{COOKIE, HOST, ORIGIN};
 use axum::http::{HeaderMap, HeaderValue};
 use corelog_http_listener::Scheme;
 
-fn name(request: &HeaderMap) -> String {
+pub(crate) const SESSION: &str = "corelog-session";
+pub(crate) const SIGN_ON: &str = "corelog-sign-on";
+
+fn name(kind: &str, request: &HeaderMap) -> String {
     let port = |host: &HeaderValue| host.to_str().ok()?.rsplit_once(':')?.1.parse::<u16>().ok();
     match request.get(HOST).and_then(port) {
-        Some(port) => format!("corelog-session-{port}"),
-        None => "corelog-session".to_owned(),
+        Some(port) => format!("{kind}-{port}"),
+        None => kind.to_owned(),
     }
 }
 
 /// The id in the request's cookie.
 pub(crate) fn session_id(request: &HeaderMap) -> Option<&str> {
-    let name = name(request);
+    get(SESSION, request)
+}
+
+/// The value of the request's cookie of this kind.
+pub(crate) fn get<'a>(kind: &str, request: &'a HeaderMap) -> Option<&'a str> {
+    let name = name(kind, request);
     // Another program on this host may have set a cookie that is not ASCII.
     let lines = request.get_all(COOKIE).iter().map(HeaderValue::as_bytes);
     let pairs = lines.flat_map(|line| line.split(|byte| *byte == b';'));
@@ -26,12 +34,12 @@ pub(crate) fn session_id(request: &HeaderMap) -> Option<&str> {
 }
 
 /// The `Set-Cookie` that stores `id` until the browser closes, or without an id removes the cookie.
-pub(crate) fn set(request: &HeaderMap, scheme: Scheme, id: Option<&str>) -> HeaderValue {
+pub(crate) fn set(kind: &str, request: &HeaderMap, scheme: Scheme, id: Option<&str>) -> HeaderValue {
     // A reverse proxy may end TLS.
     let is_https = scheme == Scheme::Https
         || request.get(ORIGIN).is_some_and(|origin| origin.as_bytes().starts_with(b"https://"));
     let secure = if is_https { "; Secure" } else { "" };
-    let (name, value) = (name(request), id.unwrap_or("; Max-Age=0"));
+    let (name, value) = (name(kind, request), id.unwrap_or("; Max-Age=0"));
     let text = format!("{name}={value}; Path=/api; HttpOnly; SameSite=Strict{secure}");
     HeaderValue::try_from(text).expect("an id is Base64")
 }

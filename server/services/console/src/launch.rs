@@ -7,7 +7,6 @@ use bytes::Bytes;
 use corelog_http_listener::{ApiError, LogGate, Stage, Tenant, reserve};
 use corelog_security::clock::now_ms;
 use tokio::runtime::Handle;
-use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 use crate::commands::{Command, Effect, Exit, Invocation};
@@ -46,10 +45,8 @@ pub(crate) async fn on_thread<T: Send + 'static>(
     user: &User,
     parse: impl FnOnce(&Console) -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
-    let slot = console.pool.slot(Lane::Parsing, &Tenant::of(&user.caller).name()).await?;
-    let ((sender, parsed), console) = (oneshot::channel(), console.clone());
-    slot.spawn(move || _ = sender.send(parse(&console)))?;
-    parsed.await.expect("a panic ends the process")
+    let (name, own) = (Tenant::of(&user.caller).name(), console.clone());
+    console.pool.run(Lane::Parsing, &name, move || parse(&own)).await?
 }
 
 /// Starts a command, and returns the source of its response.

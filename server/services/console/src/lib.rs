@@ -5,8 +5,8 @@
 //! routes -> user (sessions) -> launch -> pool (slots) -> the command -> run (output) -> browser
 //! ```
 //!
-//! `sessions`, `jobs`, `slots` and `output` decide without I/O. `docs/design/services.md` describes
-//! the design.
+//! `sessions`, `jobs`, `slots` and `output` decide without I/O. `sso` logs users in through an
+//! OpenID provider. `docs/design/services.md` describes the design.
 
 mod routes;
 
@@ -17,6 +17,7 @@ mod user;
 mod console;
 mod pool;
 mod run;
+mod sso;
 
 mod assets;
 mod commands;
@@ -36,3 +37,4 @@ pub use console::{Host, Settings};
 pub use limits::{log_refusal, shortened};
 pub use messages::{CommandError, FailureKind, NoteKind, Progress};
 pub use routes::router;
+pub use sso::SsoSettings;

@@ -13,11 +13,21 @@ pub(crate) const ARGS_BYTES: usize = 256 << 10;
 pub(crate) const SESSIONS: usize = 1024;
 pub(crate) const SESSIONS_PER_USER: usize = 64;
 
+/// The time that a user has for a login at the OpenID provider.
+pub(crate) const SIGN_ON_TIME: Duration = Duration::from_secs(15 * 60);
+/// The completed logins that are remembered for that time, to refuse their repetition.
+pub(crate) const USED_STATES: usize = 4096;
+/// How long a request waits for the provider.
+pub(crate) const PROVIDER_WAIT: Duration = Duration::from_secs(15);
+
 /// The threads of each lane. One user gets at most two thirds of those that others leave.
 pub(crate) const PARSING_THREADS: usize = 6;
 pub(crate) const READING_THREADS: usize = 96;
 pub(crate) const RECORD_THREADS: usize = 48;
 pub(crate) const CHANGING_THREADS: usize = 24;
+/// The same for requests to the OpenID provider.
+pub(crate) const SIGN_ON_THREADS: usize = 6;
+pub(crate) const RENEWAL_THREADS: usize = 6;
 /// How long a command waits for a thread.
 pub(crate) const THREAD_WAIT: Duration = Duration::from_secs(10);
 /// How long a command may run that reads no records and changes nothing.

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 
 use corelog_http_listener::ApiError;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, oneshot};
 use tokio::time::{Instant, timeout_at};
 
 use crate::commands::Effect;
@@ -45,6 +45,18 @@ impl Pool {
             }
             timeout_at(deadline, released).await.map_err(|_| busy(lane, principal))?;
         }
+    }
+
+    /// Runs `work` on a thread of this lane, and waits for its result.
+    pub(crate) async fn run<T: Send + 'static>(
+        self: &Arc<Pool>,
+        lane: Lane,
+        principal: &Arc<str>,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, ApiError> {
+        let (sender, result) = oneshot::channel();
+        self.slot(lane, principal).await?.spawn(move || _ = sender.send(work()))?;
+        Ok(result.await.expect("a panic ends the process"))
     }
 
     fn change<T>(&self, change: impl FnOnce(&mut Slots) -> T) -> T {
@@ -100,6 +112,7 @@ fn busy(lane: Lane, principal: &str) -> ApiError {
             ("reads of records", "stop a live view or an export")
         }
         Lane::Running(Effect::Changes) => ("changes", "wait for a job, or cancel one"),
+        Lane::SignOn | Lane::Renewal => ("requests to the identity provider", "try again"),
     };
     refusal(503, format!("The console runs too many {what} to start one for {principal}; {remedy}"))
 }

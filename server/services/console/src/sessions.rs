@@ -8,13 +8,22 @@ use std::time::{Duration, Instant};
 use corelog_security::secret::Secret;
 
 use crate::limits::{SESSIONS, SESSIONS_PER_USER};
+use crate::sso::Grant;
+
+/// The proof of a login. It is checked again while it is in use.
+#[derive(Clone)]
+pub(crate) enum Credentials {
+    /// A password or a token, as an `Authorization` header.
+    Header(Arc<Secret>),
+    /// The tokens of a single sign-on.
+    Grant(Arc<Grant>),
+}
 
 /// A user's login in one browser.
 #[derive(Clone)]
 pub(crate) struct Session {
     pub(crate) principal: Arc<str>,
-    /// The login as an `Authorization` header. It is checked again while the session is in use.
-    pub(crate) credentials: Arc<Secret>,
+    pub(crate) credentials: Credentials,
     opened: Instant,
     used: Instant,
 }
@@ -48,12 +57,11 @@ impl Sessions {
         &mut self,
         id: String,
         principal: Arc<str>,
-        credentials: Secret,
+        credentials: Credentials,
         now: Instant,
     ) -> Option<Arc<str>> {
         self.expire(now);
         let evicted = self.victim(&principal).and_then(|id| self.open.remove(&id));
-        let credentials = Arc::new(credentials);
         let session = Session { principal, credentials, opened: now, used: now };
         assert!(self.open.insert(id, session).is_none(), "ids are random");
         evicted.map(|session| session.principal)
@@ -86,8 +94,8 @@ impl Sessions {
         Some(session.clone())
     }
 
-    pub(crate) fn close(&mut self, id: &str) {
-        self.open.remove(id);
+    pub(crate) fn close(&mut self, id: &str) -> Option<Session> {
+        self.open.remove(id)
     }
 
     /// Forgets the sessions that have ended, with their credentials.
@@ -104,7 +112,7 @@ mod tests {
     const SECOND: Duration = Duration::from_secs(1);
 
     fn open(sessions: &mut Sessions, user: &str, number: usize, now: Instant) -> Option<Arc<str>> {
-        sessions.open(format!("{user}.{number}"), user.into(), Secret::default(), now)
+        sessions.open(format!("{user}.{number}"), user.into(), Credentials::Header(Arc::default()), now)
     }
 
     #[test]

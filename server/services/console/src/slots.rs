@@ -8,13 +8,17 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use crate::commands::Effect;
-use crate::limits::{CHANGING_THREADS, PARSING_THREADS, READING_THREADS, RECORD_THREADS};
+use crate::limits::{CHANGING_THREADS, PARSING_THREADS, READING_THREADS, RECORD_THREADS, RENEWAL_THREADS, SIGN_ON_THREADS};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Lane {
     /// The effect is not known yet.
     Parsing,
     Running(Effect),
+    /// Requests to the OpenID provider for visitors. Each address counts as a user.
+    SignOn,
+    /// Those that renew a session.
+    Renewal,
 }
 
 impl Lane {
@@ -24,6 +28,8 @@ impl Lane {
             Lane::Running(Effect::Reads) => READING_THREADS,
             Lane::Running(Effect::ReadsRecords) => RECORD_THREADS,
             Lane::Running(Effect::Changes) => CHANGING_THREADS,
+            Lane::SignOn => SIGN_ON_THREADS,
+            Lane::Renewal => RENEWAL_THREADS,
         }
     }
 }

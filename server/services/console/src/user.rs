@@ -7,11 +7,12 @@ use axum::http::HeaderMap;
 use axum::http::header::AUTHORIZATION;
 use corelog_client::nonblocking::Caller;
 use corelog_http_listener::{ApiError, Visitor};
-use corelog_security::secret::Secret;
+use corelog_security::principal::Principal;
 use tokio::time::sleep;
 
 use crate::console::Console;
 use crate::cookie;
+use crate::sessions::Credentials;
 
 /// The time between two checks of a running command's login. The listener remembers accepted
 /// credentials for a few seconds, so most checks cost nothing.
@@ -30,7 +31,7 @@ pub(crate) struct User {
     pub(crate) caller: Caller,
     visitor: Visitor,
     /// `None` if the connection has the principal.
-    credentials: Option<Arc<Secret>>,
+    credentials: Option<Credentials>,
     session: Option<String>,
 }
 
@@ -42,8 +43,8 @@ impl User {
         headers: &HeaderMap,
         presence: Presence,
     ) -> Result<Option<User>, ApiError> {
-        let user = |principal, credentials, session: Option<&str>| {
-            let (caller, session) = (visitor.admit(principal), session.map(str::to_owned));
+        let user = |principal: Principal, credentials, session: Option<&str>| {
+            let (caller, session) = (visitor.admit(&principal), session.map(str::to_owned));
             User { caller, visitor: visitor.clone(), credentials, session }
         };
         if let Some(principal) = visitor.principal() {
@@ -52,9 +53,9 @@ impl User {
         if let Some(id) = cookie::session_id(headers) {
             let session = console.sessions().find(id, presence == Presence::Active, Instant::now());
             if let Some(session) = session {
-                let principal = visitor.log_in(session.credentials.expose()).await?;
-                if principal.as_ref() == Some(&session.principal) {
-                    return Ok(Some(user(session.principal, Some(session.credentials), Some(id))));
+                let principal = check(visitor, &session.credentials).await?;
+                if let Some(principal) = principal.filter(|it| it.as_str() == &*session.principal) {
+                    return Ok(Some(user(principal, Some(session.credentials), Some(id))));
                 }
                 console.sessions().close(id);
             }
@@ -62,7 +63,8 @@ impl User {
         let header = headers.get(AUTHORIZATION).and_then(|header| header.to_str().ok());
         let Some(header) = header else { return Ok(None) };
         let principal = visitor.log_in(header).await?;
-        Ok(principal.map(|principal| user(principal, Some(Arc::new(header.into())), None)))
+        let credentials = Credentials::Header(Arc::new(header.into()));
+        Ok(principal.map(|principal| user(principal, Some(credentials), None)))
     }
 
     /// The same, or status 401. That has no challenge, which would open the browser's own prompt.
@@ -95,12 +97,25 @@ impl User {
                     return "The session has ended; log in again";
                 }
             }
-            if let Ok(principal) = self.visitor.log_in(credentials.expose()).await
-                && principal.as_ref() != Some(&self.caller.principal)
-            {
-                self.session.iter().for_each(|id| console.sessions().close(id));
-                return "The user's credentials have expired or were removed; log in again";
+            match check(&self.visitor, credentials).await {
+                Ok(Some(now)) if self.caller.is(&now) => {}
+                Ok(Some(now)) if now.as_str() == &*self.caller.principal => {
+                    return "The user's groups have changed; try again";
+                }
+                Ok(_) => {
+                    self.session.iter().for_each(|id| _ = console.sessions().close(id));
+                    return "The user's credentials have expired or were removed; log in again";
+                }
+                Err(_) => {}
             }
         }
+    }
+}
+
+/// The principal that the credentials prove now.
+async fn check(visitor: &Visitor, credentials: &Credentials) -> Result<Option<Principal>, ApiError> {
+    match credentials {
+        Credentials::Header(header) => visitor.log_in(header.expose()).await,
+        Credentials::Grant(grant) => Ok(grant.principal().await),
     }
 }

@@ -7,15 +7,16 @@ use std::time::Duration;
 use axum::Router;
 use corelog_client::nonblocking::{Connector, Identity, Pool};
 use corelog_config::services::{CONSOLE, REGISTRY, REST};
-use corelog_console::{Commands, Dialers, Host};
+use corelog_console::{Commands, Dialers, Host, SsoSettings};
 use corelog_metrics::version::{VERSION, commit};
 use corelog_registry::{Defaults, Registry, Room};
+use corelog_security::endpoint::EndpointSettings;
 use futures_util::future::BoxFuture;
 
 use super::link::Link;
 use super::process::DataLimit;
 use super::rights::BrokerRights;
-use crate::services::messages::{Api, Setup};
+use crate::services::messages::{Api, OidcSetup, Setup};
 
 /// What only the console needs.
 pub(super) struct ConsoleParts {
@@ -102,6 +103,7 @@ impl Routers<'_> {
             may_export: own.may_export,
             session_idle: Duration::from_millis(own.session_idle_ms),
             session_lifetime: Duration::from_millis(own.session_lifetime_ms),
+            sso: own.oidc.as_ref().map(sso),
             connect_clusters: own.connect_clusters.iter().map(cluster).collect(),
         };
         let limit = parts.data_limit;
@@ -118,5 +120,19 @@ impl Routers<'_> {
             report_stacks: Box::new(move |bytes| _ = limit.apply(bytes)),
         };
         corelog_console::router(settings, host)
+    }
+}
+
+fn sso(setup: &OidcSetup) -> SsoSettings {
+    SsoSettings {
+        issuer: setup.issuer.clone(),
+        client_id: setup.client_id.clone(),
+        client_secret: setup.client_secret.as_str().into(),
+        scopes: setup.scopes.clone(),
+        listener: EndpointSettings {
+            listener: CONSOLE.listener.to_owned(),
+            properties: setup.properties.clone().into_iter().collect(),
+            ..EndpointSettings::default()
+        },
     }
 }

@@ -21,6 +21,8 @@ pub(super) struct ClaimRules {
     issuer: Option<String>,
     /// Empty allows any.
     audiences: Vec<String>,
+    /// The settings that have those two.
+    sources: [&'static str; 2],
     skew_seconds: i64,
     subject_claim: String,
     scope_claim: String,
@@ -29,19 +31,37 @@ pub(super) struct ClaimRules {
 }
 
 impl ClaimRules {
-    pub(super) fn new(properties: &Properties) -> Result<ClaimRules, SettingError> {
+    fn read(properties: &Properties) -> Result<ClaimRules, SettingError> {
         let claim = |name: &str| {
             let setting = format!("sasl.oauthbearer.{name}.claim.name");
             properties.text(&setting).unwrap_or(name).to_owned()
         };
-        let rules = ClaimRules {
+        Ok(ClaimRules {
             issuer: properties.text(ISSUER).map(str::to_owned),
             audiences: properties.list(AUDIENCE).into_iter().map(str::to_owned).collect(),
+            sources: [ISSUER, AUDIENCE],
             skew_seconds: properties.parse("sasl.oauthbearer.clock.skew.seconds", 30_u32)?.into(),
             subject_claim: claim("sub"),
             scope_claim: claim("scope"),
             groups_claim: properties.text(GROUPS).map(str::to_owned),
-        };
+        })
+    }
+
+    /// The same rules with another issuer and one audience, each after the name of its setting.
+    pub(super) fn of_client(
+        properties: &Properties,
+        [issuer, audience]: [(&'static str, &str); 2],
+    ) -> Result<ClaimRules, SettingError> {
+        Ok(ClaimRules {
+            issuer: Some(issuer.1.to_owned()),
+            audiences: vec![audience.1.to_owned()],
+            sources: [issuer.0, audience.0],
+            ..ClaimRules::read(properties)?
+        })
+    }
+
+    pub(super) fn new(properties: &Properties) -> Result<ClaimRules, SettingError> {
+        let rules = ClaimRules::read(properties)?;
         for (claim, setting) in rules.unverified() {
             let waiver = setting.replace("expected", "allow.unverified");
             if !properties.parse(&waiver, false)? {
@@ -67,10 +87,10 @@ impl ClaimRules {
             return Err(format!("the token's {name} claim is not a string"));
         }
         if self.issuer.as_ref().is_some_and(|issuer| claims["iss"] != *issuer) {
-            return Err(unexpected(claims, "iss", ISSUER));
+            return Err(unexpected(claims, "iss", self.sources[0]));
         }
         if !self.audiences.is_empty() && !self.has_audience(&claims["aud"]) {
-            return Err(unexpected(claims, "aud", AUDIENCE));
+            return Err(unexpected(claims, "aud", self.sources[1]));
         }
         let subject = name(&claims[&self.subject_claim]);
         let subject =
@@ -91,6 +111,11 @@ impl ClaimRules {
         let groups = self.groups_claim.as_ref().map(|name| groups(claims, name)).transpose();
         let groups = groups.map_err(fault)?.unwrap_or_default();
         Ok((Principal::user(subject).in_groups(groups), expiry_ms))
+    }
+
+    /// The claim with the user's name.
+    pub(super) fn subject_claim(&self) -> &str {
+        &self.subject_claim
     }
 
     fn has_audience(&self, claim: &Value) -> bool {

@@ -17,7 +17,7 @@ use crate::sasl::quoted;
 use crate::sasl::settings::{MAX_DOCUMENT_BYTES, Settings, read_file};
 use crate::tls::{self, TlsClient};
 
-const ALLOWED: &str = "sasl.oauthbearer.allowed.urls";
+pub(super) const ALLOWED: &str = "sasl.oauthbearer.allowed.urls";
 /// Java's default.
 const MAX_REDIRECTS: usize = 20;
 /// For a request with its redirects, unless `sasl.login.*.timeout.ms` add up to more.
@@ -50,6 +50,12 @@ pub(super) struct Grant<'a> {
     pub(super) form: &'a [(&'a str, &'a str)],
 }
 
+impl Grant<'_> {
+    fn has_secret(self) -> bool {
+        self.authorization.is_some() || !self.form.is_empty()
+    }
+}
+
 impl Location {
     /// Trusts the certificates that the login module's `ssl.*` options name, or else the default.
     pub(super) fn new(
@@ -57,12 +63,7 @@ impl Location {
         url: &str,
         settings: &Settings,
     ) -> Result<Location, SettingError> {
-        let allowed = settings.properties.list(ALLOWED);
-        let is_listed = allowed.contains(&url);
-        if !is_listed && !allowed.is_empty() {
-            let remedy = format!("add it there, or to -Dorg.apache.kafka.{ALLOWED} in KAFKA_OPTS");
-            return Err(SettingError::new(name, format!("the URL is not in {ALLOWED}"), remedy));
-        }
+        let is_listed = is_listed(name, url, &settings.properties)?;
         if let Some(path) = url.strip_prefix("file:") {
             let path = path.strip_prefix("//").unwrap_or(path);
             return Ok(Location::File(path.replace("%20", " ")));
@@ -123,7 +124,7 @@ impl Endpoint {
                 let body = response.body_mut().with_config().limit(MAX_DOCUMENT_BYTES);
                 return Ok((status, Zeroizing::new(body.read_to_string().map_err(failed)?)));
             };
-            url = self.redirect(&url, target, grant.authorization.is_some())?;
+            url = self.redirect(&url, target, grant.has_secret())?;
             if status < 307 {
                 grant.form = &[];
             }
@@ -164,6 +165,16 @@ impl Endpoint {
     }
 }
 
+/// Whether `sasl.oauthbearer.allowed.urls` has the URL. It must, unless it is empty.
+pub(super) fn is_listed(name: &str, url: &str, of: &Properties) -> Result<bool, SettingError> {
+    let allowed = of.list(ALLOWED);
+    if !allowed.contains(&url) && !allowed.is_empty() {
+        let remedy = format!("add it there, or to -Dorg.apache.kafka.{ALLOWED} in KAFKA_OPTS");
+        return Err(SettingError::new(name, format!("the URL is not in {ALLOWED}"), remedy));
+    }
+    Ok(!allowed.is_empty())
+}
+
 fn send(
     url: &Uri,
     route: &Route,
@@ -177,12 +188,13 @@ fn send(
         .max_idle_connections(0)
         .proxy(None)
         .user_agent("corelog")
-        .accept(if grant.authorization.is_some() { "application/json" } else { "*/*" })
+        .accept(if grant.has_secret() { "application/json" } else { "*/*" })
         .build();
     let connector = ().chain(TcpConnector::default()).chain(route.clone());
     let agent = Agent::with_parts(config, connector, route.clone());
     match (grant.authorization, grant.form) {
-        (None, _) => agent.get(url).call(),
+        (None, []) => agent.get(url).call(),
+        (None, form) => agent.post(url).send_form(form.iter().copied()),
         (Some(secret), []) => agent.get(url).header("Authorization", secret).call(),
         (Some(secret), form) => {
             agent.post(url).header("Authorization", secret).send_form(form.iter().copied())
@@ -190,7 +202,7 @@ fn send(
     }
 }
 
-fn parse(url: &str, allows_http: bool) -> Result<Uri, &'static str> {
+pub(super) fn parse(url: &str, allows_http: bool) -> Result<Uri, &'static str> {
     let url: Uri = url.parse().map_err(|_| "this is not a URL")?;
     if url.authority().is_some_and(|authority| authority.as_str().contains('@')) {
         return Err("the URL contains a user name");

@@ -109,15 +109,19 @@ impl Refresher {
 
     /// Replaces the keys and counts them. Any valid JWKS replaces them, so a key can be revoked.
     fn load(&self) -> Result<usize, String> {
-        let text = self.location.get()?;
-        let json: Value =
-            serde_json::from_str(&text).map_err(|e| format!("it is not JSON: {e}"))?;
-        let listed = json["keys"].as_array().ok_or("it has no array \"keys\"")?;
-        let keys: Arc<[Key]> = listed.iter().filter_map(Key::parse).collect();
+        let keys = read(&self.location)?;
         let count = keys.len();
         if let Some(shared) = self.keys.upgrade() {
             *shared.write().unwrap_or_else(PoisonError::into_inner) = keys;
         }
         Ok(count)
     }
+}
+
+/// The keys for signatures in a JWKS.
+pub(super) fn read(location: &Location) -> Result<Arc<[Key]>, String> {
+    let text = location.get()?;
+    let json: Value = serde_json::from_str(&text).map_err(|e| format!("it is not JSON: {e}"))?;
+    let listed = json["keys"].as_array().ok_or("it has no array \"keys\"")?;
+    Ok(listed.iter().filter_map(Key::parse).collect())
 }

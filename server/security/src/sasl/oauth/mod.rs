@@ -6,28 +6,25 @@ mod http;
 mod jwks;
 mod jws;
 mod key;
+mod openid;
 mod proxy;
 mod route;
+mod signed;
 #[cfg(test)]
 mod tests;
 mod token;
 
-use serde_json::Value;
-
 use super::settings::Settings;
-use super::{AuthError, Mechanism, ServerStep, is_extension, quoted, split_gs2_header};
+use super::{AuthError, Mechanism, ServerStep, is_extension, split_gs2_header};
 use crate::principal::Principal;
 use crate::properties::{Properties, SettingError};
 use claims::ClaimRules;
 use jwks::KeySet;
-use jws::Jws;
-use key::Key;
+pub use openid::{IdToken, OpenIdProvider, ProviderError};
 pub(super) use token::{TokenSource, basic_header};
 
 /// Ends each field of the client's message. Alone, it acknowledges an error.
 pub(super) const SEPARATOR: char = '\x01';
-/// The longest JWT. One with 200 groups has about 10 KiB.
-const MAX_TOKEN_BYTES: usize = 64 << 10;
 /// All that a client learns about a refused token.
 const INVALID_TOKEN: &str = r#"{"status":"invalid_token"}"#;
 
@@ -81,36 +78,12 @@ impl Validator {
 
     /// The subject and the expiry of a valid token.
     pub(super) fn check(&self, token: &str, now_ms: i64) -> Result<(Principal, i64), AuthError> {
-        let checked = self.verify(token).and_then(|claims| self.rules.check(&claims, now_ms));
+        let claims = signed::claims(token, &self.keys.current(), &|| self.keys.refresh_soon());
+        let checked = claims.and_then(|claims| self.rules.check(&claims, now_ms));
         checked.map_err(|cause| AuthError {
             for_client: INVALID_TOKEN.to_owned(),
             for_log: format!("OAUTHBEARER: {cause}"),
         })
-    }
-
-    /// The claims, if the signature is right.
-    fn verify(&self, token: &str) -> Result<Value, String> {
-        if token.len() > MAX_TOKEN_BYTES {
-            return Err("the token is longer than the limit of 64 KiB".to_owned());
-        }
-        let token = Jws::parse(token).ok_or("the token is no well-formed JWT")?;
-        let keys = self.keys.current();
-        let fitting = Key::select(&keys, &token.header);
-        if !fitting.iter().any(|key| key.has_signed(&token)) {
-            self.keys.refresh_soon();
-            let [algorithm, id] =
-                ["alg", "kid"].map(|name| quoted(token.header[name].as_str().unwrap_or_default()));
-            return Err(match (keys.len(), fitting.len()) {
-                (0, _) => format!("no key has been loaded from {}", jwks::URL),
-                (_, 0) => format!("the JWKS has no public key for {algorithm} with the id {id}"),
-                _ => format!("the token's signature is not that of the key {id}"),
-            });
-        }
-        if token.is_nested() {
-            return self.verify(&token.payload);
-        }
-        let claims = jws::object(&token.payload);
-        claims.ok_or_else(|| "the token's claims are no JSON object with unique names".to_owned())
     }
 }
 

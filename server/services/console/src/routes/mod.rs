@@ -1,8 +1,10 @@
-//! The console's routes. Only the page's files and `/api/session` need no login.
+//! The console's routes. Only the page's files, `/api/session` and `/api/sso` need no login.
 
 mod command;
 mod export;
 mod jobs;
+mod sign_on;
+
 mod session;
 
 mod reply;
@@ -32,6 +34,8 @@ pub fn router(settings: Settings, host: Host) -> Router {
     tokio::spawn(sweep(console.clone()));
     Router::new()
         .route("/api/session", get(session::show).post(session::log_in).delete(session::log_out))
+        .route("/api/sso/start", post(sign_on::start))
+        .route("/api/sso/finish", post(sign_on::finish))
         .route("/api/command", post(command::run))
         .route("/api/export", get(export::run))
         .route("/api/export/{ticket}", get(export::outcome))

@@ -3,6 +3,8 @@
 import { html, useLayoutEffect, useRef, useState } from "../lib/html.js";
 import { messageOf } from "../lib/http.js";
 import { logIn } from "../lib/session.js";
+import { signOnFailure, startSignOn } from "../lib/sign-on.js";
+import { useStore } from "../lib/store.js";
 import { Button } from "../ui/button.js";
 import { Segmented, TextField, useForm } from "../ui/fields.js";
 import { Notice } from "../ui/loaded.js";
@@ -12,6 +14,24 @@ const METHODS = [
   { value: "password", label: "Kafka user" },
   { value: "token", label: "OAuth" },
 ];
+
+function SignOn() {
+  const [isRunning, setRunning] = useState(false);
+  const failure = useStore(signOnFailure);
+  const onClick = async () => {
+    if (isRunning) return;
+    setRunning(true);
+    await startSignOn();
+    setRunning(false);
+  };
+  return html`
+    ${failure && html`<${Notice} tone="bad" title="Could not log in">${failure}<//>`}
+    <${Button} kind="primary" aria-disabled=${isRunning} onClick=${onClick}>
+      Log in with single sign-on
+    <//>
+    <p class="muted">Or log in as a Kafka user:</p>
+  `;
+}
 
 /** @param {{session: import("../lib/session.js").Session}} props */
 export function Login({ session }) {
@@ -23,13 +43,15 @@ export function Login({ session }) {
   const focus = (selector) => element.current?.querySelector(selector)?.closest("input")?.focus();
   useLayoutEffect(() => {
     document.title = "Log in · Corelog";
-    focus(".field input");
+    if (session.has_sso) element.current?.querySelector(".primary")?.closest("button")?.focus();
+    else focus(".field input");
   }, []);
 
   /** @param {Event} event */
   const onSubmit = async (event) => {
     event.preventDefault();
     if (attempt.isRunning) return;
+    signOnFailure.set("");
     setAttempt({ isRunning: true, error: "" });
     try {
       await logIn(method === "token" ? { token: token.trim() } : { user, password });
@@ -40,6 +62,7 @@ export function Login({ session }) {
     }
   };
   const secret = { type: "password", required: true };
+  const kind = session.has_sso ? undefined : "primary";
   return html`<form class="login stack" ref=${element} onSubmit=${onSubmit}>
     <div class="spread">
       <img src="/assets/logo.svg" alt="" width="36" height="36" /><${ThemeSwitch} />
@@ -49,6 +72,7 @@ export function Login({ session }) {
       <p class="muted">You will have the rights of your Kafka user.</p>
     </div>
     ${session.hasEnded && html`<${Notice}>Your session has ended. Log in to continue.<//>`}
+    ${session.has_sso && html`<${SignOn} />`}
     ${session.takes_tokens &&
     html`<${Segmented} label="Method" options=${METHODS} ...${form.field("method")} />`}
     ${method === "token"
@@ -63,6 +87,6 @@ export function Login({ session }) {
           />
         `}
     ${attempt.error && html`<${Notice} tone="bad" title="Could not log in">${attempt.error}<//>`}
-    <${Button} kind="primary" type="submit" aria-disabled=${attempt.isRunning}>Log in<//>
+    <${Button} kind=${kind} type="submit" aria-disabled=${attempt.isRunning}>Log in<//>
   </form>`;
 }

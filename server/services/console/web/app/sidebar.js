@@ -34,12 +34,12 @@ function Navigation({ path }) {
 }
 
 function Account() {
-  const { principal, has_login: hasLogin, node_id: node, version } = useSession();
+  const { principal, groups = [], has_login: hasLogin, node_id: node, version } = useSession();
   const leave = () =>
     logOut().catch((error) => toast(`Not logged out: ${messageOf(error)}`, "bad"));
   return html`<div class="account">
     <div class="grow">
-      <div class="truncate strong" title=${principal}>
+      <div class="truncate strong" title=${[principal, ...groups].join("\n")}>
         ${principal === "User:ANONYMOUS" ? "No login" : principal?.replace(/^User:/, "")}
       </div>
       <a class="small" href=${paths.node(node)} title="The node that serves this console">

@@ -1,13 +1,16 @@
 // Who is logged in, and what the server allows.
 
 import { loginDemands, request } from "./http.js";
+import { finishSignOn, signOnFailure } from "./sign-on.js";
 import { Store, useStore } from "./store.js";
 
 /**
- * @typedef {object} Session Before a login the server sends only the first three properties.
+ * @typedef {object} Session Before a login the server sends only the first four properties.
  * @property {string | null} principal
  * @property {boolean} has_login
  * @property {boolean} takes_tokens
+ * @property {boolean} has_sso
+ * @property {string[]} groups Each as `Group:NAME`.
  * @property {boolean} read_only
  * @property {boolean} may_export
  * @property {number} node_id
@@ -20,6 +23,8 @@ import { Store, useStore } from "./store.js";
 
 /** Null until the server has answered. */
 export const session = new Store(/** @type {Session | null} */ (null));
+
+const signedOn = finishSignOn();
 
 loginDemands.subscribe(() => {
   const old = session.value;
@@ -38,8 +43,10 @@ export function useSession() {
 
 /** @param {AbortSignal} [signal] */
 export async function loadSession(signal) {
+  await signedOn;
   const loaded = await (await request("GET", "/api/session", { signal })).json();
   const hadOne = Boolean(session.value?.principal || session.value?.hasEnded);
+  if (loaded.principal) signOnFailure.set("");
   session.set({ ...loaded, hasEnded: hadOne && !loaded.principal });
 }
 
@@ -49,6 +56,7 @@ export async function logIn(body) {
 }
 
 export async function logOut() {
-  await request("DELETE", "/api/session");
+  const { logout_url: atProvider } = await (await request("DELETE", "/api/session")).json();
   if (session.value) session.set({ ...session.value, principal: null, hasEnded: false });
+  if (atProvider) location.assign(atProvider);
 }

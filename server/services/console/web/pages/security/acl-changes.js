@@ -19,6 +19,7 @@ const ROLE_HINTS = {
   consumer: "Read and describe on the topic; read on the group.",
 };
 const PERMISSIONS = ["Allow", "Deny"];
+const PRINCIPAL_HINT = "A user, Group:NAME, or * for all.";
 const ANY_NAME = "* stands for all.";
 const BLANK = {
   principal: "",
@@ -72,7 +73,7 @@ export function AddAcls({ label = "Add ACLs", ...first }) {
     onOpen=${form.reset}
   >
     <div class="fields">
-      <${TextField} label="Principal" hint="A user, or * for all." ...${field("principal")} />
+      <${TextField} label="Principal" hint=${PRINCIPAL_HINT} ...${field("principal")} />
       <${TextField} label="Host" hint="An address or range." placeholder="*" ...${field("host")} />
     </div>
     <${SelectField} label="Role" options=${ROLES} hint=${ROLE_HINTS[role]} ...${field("role")} />

@@ -22,16 +22,16 @@ import { AclTable, KINDS, operationWord, ResourceFields, typeOf } from "./model.
 
 /**
  * @typedef {{principal: string, operation: string, type: string, resource: string,
- *   host: string}} Question
+ *   host: string, groups: string}} Question
  * @typedef {{principal: string, operation: string, resource_type: string, resource_name: string,
  *   host: string | null, allowed: boolean, rule: string, acl: import("./model.js").Acl | null,
- *   unknown: string[], other_hosts: string[]}} Explanation
+ *   unknown: string[], other_hosts: string[], other_groups: string[]}} Explanation
  */
 
 /** @type {Record<string, (allowed: boolean) => string>} */
 const RULES = {
   no_authorizer: () => "The cluster has no authorizer, so everything is allowed.",
-  super_user: () => "The principal is in super.users, so no ACL applies.",
+  super_user: () => "The principal is in super.users, itself or by a group, so no ACL applies.",
   acl: (allowed) => `This ACL ${allowed ? "allows it" : "denies it, whatever others allow"}:`,
   no_acl_on_resource: (allowed) =>
     `The resource has no ACL, and allow.everyone.if.no.acl.found is ${allowed}.`,
@@ -49,11 +49,12 @@ function corrected(question) {
 }
 
 /** @param {Question} question */
-function words({ principal, operation, type, resource, host }) {
+function words({ principal, operation, type, resource, host, groups }) {
   if (!principal || (!resource && type !== "CLUSTER")) return null;
   const object = type === "CLUSTER" ? "cluster" : `${operationWord(type)}:${resource}`;
   const question = [principal, operationWord(operation), object];
-  return ["acl", "explain", ...flag("host", host), "--", ...question];
+  const memberOf = groups.split(";").flatMap((group) => flag("member-of", group.trim()));
+  return ["acl", "explain", ...flag("host", host), ...memberOf, "--", ...question];
 }
 
 export function Explain() {
@@ -62,7 +63,8 @@ export function Explain() {
     (name) => params.get(name) ?? "",
   );
   const type = typeOf(params.get("type")) || "TOPIC";
-  const question = corrected({ principal, operation, type, resource, host });
+  const groups = params.get("groups") ?? "";
+  const question = corrected({ principal, operation, type, resource, host, groups });
   const args = words(question);
   /** @type {import("../../lib/api.js").Query<Explanation>} */
   const query = useCommand(args);
@@ -104,6 +106,7 @@ function QuestionForm({ question, onAsk }) {
       />
       <${ResourceFields} type=${form.field("type")} name=${form.field("resource")} />
       <${TextField} label="Host" placeholder="Any IP address" ...${form.field("host")} />
+      <${TextField} label="Member of" placeholder="dev; ops" ...${form.field("groups")} />
     </div>
     <div><${Button} type="submit" kind="primary" disabled=${!words(values)}>Explain<//></div>
   </form>`;
@@ -112,7 +115,7 @@ function QuestionForm({ question, onAsk }) {
 /** @param {{answer: Explanation, args: string[]}} props */
 function Answer({ answer, args }) {
   const { principal, operation, allowed, acl, host, unknown, other_hosts: others } = answer;
-  const { resource_type: type, resource_name: name } = answer;
+  const { resource_type: type, resource_name: name, other_groups: groups } = answer;
   const verdict = html`<span class="row">
     <${Badge} tone=${allowed ? "ok" : "bad"}>${allowed ? "Allowed" : "Denied"}<//>
     <span>
@@ -132,6 +135,10 @@ function Answer({ answer, args }) {
       ${acl && html`<${AclTable} label="Deciding ACL" acls=${[acl]} />`}
       ${others.length > 0 &&
       html`<${Notice}>It is ${allowed ? "denied" : "allowed"} from ${others.join(", ")}.<//>`}
+      ${groups.length > 0 &&
+      html`<${Notice}>
+        It is ${allowed ? "denied" : "allowed"} for a member of ${groups.join(" or ")}.
+      <//>`}
       ${unknown.length > 0 &&
       html`<${Notice} tone="warn" title="Uncertain: ${unknown.join(" or ")} may allow it">
         Corelog shows these settings to users with DESCRIBE_CONFIGS on the cluster. Apache Kafka
