@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what tests/clients needs into its cache, each part only when its pins changed.
 # Usage: client-tests.sh CACHE PART...
-# Parts: jars reference-jars java go python kcat ecosystem old-kafka avro serializers console prometheus
+# Parts: jars reference-jars java go python kcat ecosystem old-kafka avro serializers console oidc prometheus
 set -euo pipefail
 
 clients=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../tests/clients" && pwd)
@@ -90,6 +90,8 @@ install_serializers() {
 }
 
 install_console() { "$clients/js/install" "$cache" console-js "$clients/../console"; }
+
+install_oidc() { "$clients/js/install" "$cache" oidc-js "$clients/security/provider"; }
 
 # Unpacks Debian's packages, since installing them would start a service. Later releases of Debian
 # have a package for each program.

@@ -26,7 +26,7 @@ SPECS = {
 
 @pytest.fixture(scope="module")
 def driver(binary, pytestconfig, tmp_path_factory):
-    install("console")
+    install("console", "oidc")
     option = pytestconfig.getoption
     with contextlib.closing(Site(binary, tmp_path_factory.mktemp("console"))) as site:
         settings = {

@@ -91,7 +91,7 @@ def test_other_sites_reach_no_open_console(site):
 def test_login_and_logout(site):
     node = site.secured
     web = node.web("console", None)
-    visitor = {"principal": None, "has_login": True, "takes_tokens": False}
+    visitor = {"principal": None, "has_login": True, "takes_tokens": False, "has_sso": False}
     expect(web.get("/api/session").ok(), visitor, "the session before a login")
     for body, code in (
         ({"user": "alice", "password": PASSWORDS["bob"]}, 40101),

@@ -18,7 +18,8 @@ export function launch() {
   const executablePath = process.env.CHROMIUM ?? onPath.find(existsSync);
   if (!executablePath) throw new Error(`install ${PROGRAM}, or set CHROMIUM to a binary`);
   // No request may leave the machine.
-  const args = ["--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"];
+  const rules = "MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE 127.0.0.2";
+  const args = ["--no-proxy-server", `--host-resolver-rules=${rules}`];
   return load("playwright-core").chromium.launch({
     executablePath,
     args: [...args, "--disable-gpu"],

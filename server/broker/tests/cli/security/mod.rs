@@ -9,6 +9,7 @@ mod cluster;
 mod commands;
 mod credentials;
 mod dev;
+mod groups;
 mod http;
 mod mirror_guards;
 mod mirror_sources;
