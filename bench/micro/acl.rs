@@ -8,7 +8,8 @@ use corelog_core::acl::{
 use criterion::{BenchmarkId, Criterion};
 
 const TOPIC: &str = "orders.eu.created";
-const SUBJECT: Subject<'static> = Subject { principal: "User:alice", groups: &[], host: "10.0.0.1" };
+const SUBJECT: Subject<'static> =
+    Subject { principal: "User:alice", groups: &[], host: "10.0.0.1" };
 
 fn allow(pattern_type: PatternType, name: &str, principal: &str) -> Acl {
     Acl {

@@ -149,8 +149,7 @@ impl Access {
 
     /// The response that refuses a caller without Describe on the cluster.
     async fn denial(&self, peer: &Peer, principal: &Principal, has_acls: bool) -> Option<Response> {
-        let policy =
-            self.policy.as_ref().filter(|p| !is_super_user(p, principal))?;
+        let policy = self.policy.as_ref().filter(|p| !is_super_user(p, principal))?;
         let Some(image) = self.monitor.image().await.filter(|_| has_acls) else {
             (self.audit_denial)(principal.as_str(), peer.address.ip(), None);
             let text = "the ACLs are not loaded yet; wait, or ask as a super user\n";

@@ -23,7 +23,13 @@ impl Principal {
     #[must_use]
     pub fn new(kind: &str, name: &str) -> Principal {
         let (text, groups) = (format!("{kind}:{name}").into(), Groups::default());
-        Principal { text, colon: kind.len(), is_token_authenticated: false, login_salt: None, groups }
+        Principal {
+            text,
+            colon: kind.len(),
+            is_token_authenticated: false,
+            login_salt: None,
+            groups,
+        }
     }
 
     /// The same principal as a member of these groups.

@@ -9,7 +9,9 @@ use std::ops::Bound;
 use crate::acl::filter::AclFilter;
 use crate::acl::index::{Acls, Hashed, Pattern};
 use crate::acl::model::PatternType::{Literal, Prefixed};
-use crate::acl::model::{Acl, GROUP_PREFIX, Operation, Permission, ResourceType, WILDCARD, WILDCARD_PRINCIPAL};
+use crate::acl::model::{
+    Acl, GROUP_PREFIX, Operation, Permission, ResourceType, WILDCARD, WILDCARD_PRINCIPAL,
+};
 
 /// The resource that Kafka's `authorizeByResourceType` tries first. The result for it counts.
 const PROBE: &str = "hardcode";

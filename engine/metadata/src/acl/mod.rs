@@ -21,7 +21,7 @@ pub use authorize::{Decision, Policy, Subject, host_text};
 pub use filter::{AclFilter, PatternFilter};
 pub use index::Acls;
 pub use model::{
-    ANY, Acl, AclId, CLUSTER, GROUP_PREFIX, Operation, PatternType, Permission, ResourceType, WILDCARD,
-    WILDCARD_PRINCIPAL,
+    ANY, Acl, AclId, CLUSTER, GROUP_PREFIX, Operation, PatternType, Permission, ResourceType,
+    WILDCARD, WILDCARD_PRINCIPAL,
 };
 pub use range::{HOST_RANGES_SINCE, HostRange};

@@ -19,7 +19,9 @@ fn acl(text: &str) -> Acl {
         } else {
             PatternType::Literal
         },
-        principal: user.strip_prefix('@').map_or(format!("User:{user}"), |it| format!("Group:{it}")),
+        principal: user
+            .strip_prefix('@')
+            .map_or(format!("User:{user}"), |it| format!("Group:{it}")),
         host: host.to_owned(),
         operation: *Operation::ALL.iter().find(|one| one.name() == operation).expect(operation),
         permission: if sign == "+" { Permission::Allow } else { Permission::Deny },
@@ -101,7 +103,8 @@ fn the_acls_of_a_group_count_as_its_members_own() {
     let subjects = [Subject { groups: &groups, ..ANN }, ANN];
     for (texts, expected) in rows {
         let acls = acls(texts);
-        let one = subjects.map(|it| acls.authorize(&policy, it, Read, Topic, "orders").is_allowed());
+        let one =
+            subjects.map(|it| acls.authorize(&policy, it, Read, Topic, "orders").is_allowed());
         let any = subjects.map(|it| acls.authorize_any(&policy, it, Read, Topic));
         assert_eq!([one, any], [expected; 2], "{texts:?}");
     }

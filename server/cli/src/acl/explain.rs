@@ -7,8 +7,8 @@ use std::{fmt, slice};
 
 use clap::Args;
 use corelog_core::acl::{
-    Acls, CLUSTER, Decision, GROUP_PREFIX, HostRange, Operation, Policy, ResourceType, Subject, WILDCARD,
-    host_text,
+    Acls, CLUSTER, Decision, GROUP_PREFIX, HostRange, Operation, Policy, ResourceType, Subject,
+    WILDCARD, host_text,
 };
 use corelog_core::metadata::image::METADATA_VERSION;
 use corelog_wire::error_code::ErrorCode;
@@ -214,7 +214,15 @@ impl Question {
         };
         let groups = principals.into_iter().filter(|one| one.starts_with(GROUP_PREFIX));
         let other_groups = groups.filter(reverses).cloned().collect();
-        Explanation { allowed, rule, acl, unknown, other_hosts, other_groups, ..self.unrestricted() }
+        Explanation {
+            allowed,
+            rule,
+            acl,
+            unknown,
+            other_hosts,
+            other_groups,
+            ..self.unrestricted()
+        }
     }
 }
 

@@ -1,6 +1,8 @@
 //! ACLs that a broker stores, but that do not match what their author meant.
 
-use corelog_core::acl::{Acl, GROUP_PREFIX, HostRange, PatternType, ResourceType, WILDCARD, host_text};
+use corelog_core::acl::{
+    Acl, GROUP_PREFIX, HostRange, PatternType, ResourceType, WILDCARD, host_text,
+};
 use corelog_core::metadata::name::{self as topic_name, NameFault};
 
 use crate::output::counted;

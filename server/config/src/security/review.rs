@@ -112,7 +112,9 @@ fn check_oidc(s: &Settings) -> Result<(), SettingError> {
     };
     match OidcSettings::of(s) {
         None if s.origin(CLIENT_ID) == Origin::Default => Ok(()),
-        None => Err(SettingError::new(CLIENT_ID, "there is no provider", "set console.oidc.issuer")),
+        None => {
+            Err(SettingError::new(CLIENT_ID, "there is no provider", "set console.oidc.issuer"))
+        }
         Some(oidc) if oidc.client_id.is_empty() => {
             let remedy = "register the console at the provider, and set it to that client's id";
             Err(SettingError::new(CLIENT_ID, "console.oidc.issuer requires it", remedy))

@@ -539,7 +539,11 @@ fn all_groups_that_start_over_are_listed_up_to_a_bound() {
 
 #[test]
 fn the_operator_keeps_its_rights() {
-    let user = |name| Operator { principal: format!("User:{name}"), groups: Vec::new(), host: "*".to_owned() };
+    let user = |name| Operator {
+        principal: format!("User:{name}"),
+        groups: Vec::new(),
+        host: "*".to_owned(),
+    };
     let policy = Policy { super_users: ["User:root".to_owned()].into(), allows_without_acl: true };
     for (of, permission, operator, policy, expected) in [
         ("a", Permission::Allow, "a", Some(&policy), Some(1)),

@@ -34,7 +34,12 @@ pub(crate) fn get<'a>(kind: &str, request: &'a HeaderMap) -> Option<&'a str> {
 }
 
 /// The `Set-Cookie` that stores `id` until the browser closes, or without an id removes the cookie.
-pub(crate) fn set(kind: &str, request: &HeaderMap, scheme: Scheme, id: Option<&str>) -> HeaderValue {
+pub(crate) fn set(
+    kind: &str,
+    request: &HeaderMap,
+    scheme: Scheme,
+    id: Option<&str>,
+) -> HeaderValue {
     // A reverse proxy may end TLS.
     let is_https = scheme == Scheme::Https
         || request.get(ORIGIN).is_some_and(|origin| origin.as_bytes().starts_with(b"https://"));

@@ -112,7 +112,12 @@ mod tests {
     const SECOND: Duration = Duration::from_secs(1);
 
     fn open(sessions: &mut Sessions, user: &str, number: usize, now: Instant) -> Option<Arc<str>> {
-        sessions.open(format!("{user}.{number}"), user.into(), Credentials::Header(Arc::default()), now)
+        sessions.open(
+            format!("{user}.{number}"),
+            user.into(),
+            Credentials::Header(Arc::default()),
+            now,
+        )
     }
 
     #[test]

@@ -8,7 +8,10 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use crate::commands::Effect;
-use crate::limits::{CHANGING_THREADS, PARSING_THREADS, READING_THREADS, RECORD_THREADS, RENEWAL_THREADS, SIGN_ON_THREADS};
+use crate::limits::{
+    CHANGING_THREADS, PARSING_THREADS, READING_THREADS, RECORD_THREADS, RENEWAL_THREADS,
+    SIGN_ON_THREADS,
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Lane {

@@ -113,7 +113,10 @@ impl User {
 }
 
 /// The principal that the credentials prove now.
-async fn check(visitor: &Visitor, credentials: &Credentials) -> Result<Option<Principal>, ApiError> {
+async fn check(
+    visitor: &Visitor,
+    credentials: &Credentials,
+) -> Result<Option<Principal>, ApiError> {
     match credentials {
         Credentials::Header(header) => visitor.log_in(header.expose()).await,
         Credentials::Grant(grant) => Ok(grant.principal().await),

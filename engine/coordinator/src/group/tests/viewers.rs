@@ -27,7 +27,8 @@ impl World {
     fn subscriber(&mut self, user: &str) -> Consumer {
         let mut consumer = Consumer::new(user);
         let principal = format!("User:{user}").into();
-        let viewer = Viewer { policy: Arc::default(), principal, groups: None, host: "127.0.0.1".into() };
+        let viewer =
+            Viewer { policy: Arc::default(), principal, groups: None, host: "127.0.0.1".into() };
         consumer.beat.viewer = Some(Arc::new(viewer));
         let beat = ConsumerHeartbeat { regex: Some(Pattern::new("t.*")), ..consumer.joining(&[]) };
         self.hear(&mut consumer, beat).expect("joined");

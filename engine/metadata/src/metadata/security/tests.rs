@@ -116,7 +116,8 @@ fn an_allow_for_everybody_neither_is_one_by_name_nor_masks_it() {
         (vec![all, acl("*")], true),
         (vec![denial, ranged], false),
     ] {
-        let (mut image, ann) = (image(32), Subject { principal: "User:ann", groups: &[], host: "10.0.0.1" });
+        let (mut image, ann) =
+            (image(32), Subject { principal: "User:ann", groups: &[], host: "10.0.0.1" });
         create(&mut image, acls.clone()).expect("results");
         let found = image.acls().allows_by_name(ann, Operation::Read, ResourceType::Topic, "t");
         assert_eq!(found, expected, "{acls:?}");

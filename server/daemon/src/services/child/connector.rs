@@ -131,7 +131,11 @@ impl NodeConnector {
 
 /// Why a caller must not use a connection. Without an authorizer the node's own login has no more
 /// rights than the caller.
-fn refusal(response: &ApiVersionsResponse, has_authorizer: bool, has_groups: bool) -> Option<&'static str> {
+fn refusal(
+    response: &ApiVersionsResponse,
+    has_authorizer: bool,
+    has_groups: bool,
+) -> Option<&'static str> {
     match response {
         ApiVersionsResponse { is_acting: true, applies_groups: false, .. }
             if has_authorizer && has_groups =>
@@ -184,14 +188,19 @@ mod tests {
             (false, false, false, true),
         ] {
             let response = ApiVersionsResponse { is_acting, refuses_acting, ..Default::default() };
-            assert_eq!(refusal(&response, has_authorizer, false).is_none(), is_usable, "{response:?}");
+            assert_eq!(
+                refusal(&response, has_authorizer, false).is_none(),
+                is_usable,
+                "{response:?}"
+            );
         }
     }
 
     #[test]
     fn a_caller_never_loses_its_groups() {
         for applies_groups in [true, false] {
-            let response = ApiVersionsResponse { is_acting: true, applies_groups, ..Default::default() };
+            let response =
+                ApiVersionsResponse { is_acting: true, applies_groups, ..Default::default() };
             assert_eq!(refusal(&response, true, true).is_none(), applies_groups);
         }
     }

@@ -58,7 +58,9 @@ mod tests {
             (json!({"hasgroups": true}), "groups", Err("only refers")),
         ] {
             match (groups(&claims, name), expected) {
-                (Ok(found), Ok(names)) => assert_eq!(Vec::from_iter(found.names()).join("|"), names),
+                (Ok(found), Ok(names)) => {
+                    assert_eq!(Vec::from_iter(found.names()).join("|"), names)
+                }
                 (Err(why), Err(words)) => assert!(why.contains(words), "{why}"),
                 (found, _) => panic!("{claims}: {found:?}"),
             }

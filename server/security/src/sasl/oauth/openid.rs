@@ -74,11 +74,14 @@ impl OpenIdProvider {
     /// The listener with these settings may not call it.
     pub fn check(issuer: &str, properties: &Properties) -> Result<(), SettingError> {
         let url = document_url(issuer);
-        let is_listed = http::is_listed(ISSUER, &url, properties).map_err(|error| {
-            SettingError::new(ISSUER, error.fault, format!("add {url} there"))
-        })?;
+        let is_listed = http::is_listed(ISSUER, &url, properties)
+            .map_err(|error| SettingError::new(ISSUER, error.fault, format!("add {url} there")))?;
         http::parse(&url, is_listed).map(drop).map_err(|fault| {
-            SettingError::new(ISSUER, fault, format!("use https:, or add {url} to {}", http::ALLOWED))
+            SettingError::new(
+                ISSUER,
+                fault,
+                format!("use https:, or add {url} to {}", http::ALLOWED),
+            )
         })
     }
 
@@ -168,7 +171,8 @@ impl<'a> Document<'a> {
         }
         // A browser would run `javascript:`, and this node would read `file:`.
         let is_usable = |url: &&str| {
-            url.starts_with("https://") || (url.starts_with("http://") && issuer.starts_with("http:"))
+            url.starts_with("https://")
+                || (url.starts_with("http://") && issuer.starts_with("http:"))
         };
         let url = |name: &str| {
             let found = json[name].as_str().filter(is_usable);
@@ -198,7 +202,10 @@ fn id_token(
     // A user could have entered another's address.
     let is_unverified = claims["email_verified"] == false || claims["email_verified"] == "false";
     if is_unverified && rules.subject_claim() == "email" {
-        return Err(format!("the provider has not verified the address {}", quoted(principal.name())));
+        return Err(format!(
+            "the provider has not verified the address {}",
+            quoted(principal.name())
+        ));
     }
     let text = |name: &str| claims[name].as_str().map(str::to_owned);
     let subject = text("sub").ok_or("the token has no sub claim")?;

@@ -75,7 +75,9 @@ mod tests {
         let (start, origin) = (Instant::now(), "https://a");
         let (attempts, at) = (Attempts::new(start), |seconds| start + Duration::from_secs(seconds));
         let (begun, ticket) = attempts.begin(origin, "x", at(5));
-        assert!(begun.state != begun.nonce && ![&begun.state, &begun.nonce].contains(&&begun.verifier));
+        assert!(
+            begun.state != begun.nonce && ![&begun.state, &begun.nonce].contains(&&begun.verifier)
+        );
         let (state, end) = (begun.state.expose(), 5 + SIGN_ON_TIME.as_secs());
         for (origin, ticket, state, seconds, expected) in [
             (origin, &*ticket, state, end - 1, true),

@@ -34,7 +34,12 @@ pub(super) struct Lease {
 impl Lease {
     pub(super) fn new(tokens: Tokens, now: Instant) -> Lease {
         let lifetime = tokens.lifetime.clamp(SHORTEST, LONGEST);
-        Lease { tokens, renewal: now + lifetime * 3 / 4, expiry: now + lifetime, is_renewing: false }
+        Lease {
+            tokens,
+            renewal: now + lifetime * 3 / 4,
+            expiry: now + lifetime,
+            is_renewing: false,
+        }
     }
 
     pub(super) fn verdict(&self, now: Instant) -> Verdict {

@@ -68,7 +68,8 @@ impl Sso {
         ticket: &str,
         Answer { code, state, iss }: Answer,
     ) -> Result<(Principal, Arc<Grant>), ApiError> {
-        let (now, refused) = (Instant::now(), |why: &str| report(ProviderError::Refused(why.into())));
+        let (now, refused) =
+            (Instant::now(), |why: &str| report(ProviderError::Refused(why.into())));
         let attempt = self.attempts.resume(origin, ticket, &state, now);
         let Some(attempt) = attempt.filter(|_| self.used.get(&state, now).is_none()) else {
             return Err(refused(
@@ -94,7 +95,8 @@ impl Sso {
     ) -> Result<T, ApiError> {
         let (sso, name) = (self.clone(), Tenant::current().name());
         let result = self.pool.run(Lane::SignOn, &name, move || call(&sso.client));
-        let late = |_| report(ProviderError::Unavailable(format!("no answer in {PROVIDER_WAIT:?}")));
+        let late =
+            |_| report(ProviderError::Unavailable(format!("no answer in {PROVIDER_WAIT:?}")));
         timeout(PROVIDER_WAIT, result).await.map_err(late)??.map_err(report)
     }
 }
@@ -106,7 +108,9 @@ fn report(error: ProviderError) -> ApiError {
         tracing::warn!(why = error.to_string(), "a single sign-on has failed");
     }
     match error {
-        ProviderError::Refused(why) => ApiError::new(40101, format!("Single sign-on failed: {why}")),
+        ProviderError::Refused(why) => {
+            ApiError::new(40101, format!("Single sign-on failed: {why}"))
+        }
         ProviderError::Unavailable(_) => ApiError::new(
             503,
             "The identity provider is not available, and this node's log says why; try again, or \
@@ -158,7 +162,8 @@ impl Grant {
     async fn renew(self: Arc<Grant>, token: Secret) {
         static LOG: LogGate = LogGate::new();
         let sso = self.sso.clone();
-        let result = self.sso.pool.run(Lane::Renewal, &self.name, move || sso.client.refresh(&token));
+        let result =
+            self.sso.pool.run(Lane::Renewal, &self.name, move || sso.client.refresh(&token));
         let result = result.await.unwrap_or_else(|it| Err(ProviderError::Unavailable(it.message)));
         let ended = self.lease().end_renewal(result, Instant::now());
         self.renewed.notify_waiters();
