@@ -15,6 +15,7 @@ use crate::io::job::{Job, RunJob};
 use crate::io::message::{Answer, Message, OwnerCall};
 use crate::io::request::{Append, AppendError, MetadataError};
 use crate::io::setup::ShardSetup;
+use crate::limits::largest_batch;
 use crate::metadata::job::{Change, Decided, Undecidable, Undecided};
 use crate::metadata::record::DirectoryId;
 use crate::metadata::{Command, Controller, Delta, Outcome as Answered, Refusal};
@@ -74,8 +75,9 @@ pub(crate) struct ActiveController {
 impl ActiveController {
     /// `None` on other shards than 0.
     pub(crate) fn new(setup: &ShardSetup) -> Option<ActiveController> {
+        let max_bytes = largest_batch(setup.limits.journal_file_bytes) as usize;
         Some(ActiveController {
-            controller: setup.controller.clone()?,
+            controller: setup.controller.clone()?.within(max_bytes),
             usable: setup.directories.to_vec(),
             full: BTreeMap::new(),
             crowded: Vec::new(),

@@ -9,5 +9,5 @@ pub mod mirror;
 pub mod placement;
 pub mod settings;
 
-use corelog_base::{big_endian, file, finding, id, limits, record, sorted};
+use corelog_base::{big_endian, file, finding, id, limits, record, sorted, steady_time};
 pub use metadata::image::tiered;

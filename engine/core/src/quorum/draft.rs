@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::autopilot::room::Rooms;
 use crate::id::Offset;
+use crate::metadata::changes::{Change, Recorder};
 use crate::metadata::image::ReplayError;
 use crate::metadata::{Image, Record};
 use crate::quorum::fitness::Reports;
@@ -22,6 +23,18 @@ pub struct Draft<'a> {
     notices: Vec<ControllerNotice>,
     unclean_elections: u64,
     contradiction: Option<ReplayError>,
+    recording: Option<Recording>,
+}
+
+/// The changes of a client's request. Each batch lists its own, since a new leader may have only
+/// the first batches.
+#[derive(Debug)]
+struct Recording {
+    recorder: Recorder,
+    /// The image before the last batch.
+    before: Image,
+    /// Bytes of the largest batch.
+    max_bytes: usize,
 }
 
 /// A finished decision.
@@ -51,7 +64,32 @@ impl<'a> Draft<'a> {
             notices,
             unclean_elections: 0,
             contradiction: None,
+            recording: None,
         }
+    }
+
+    /// Puts the changes of a new draft into the list of changes, in batches of at most so many
+    /// bytes.
+    pub(super) fn begin_recording(&mut self, recorder: Recorder, max_bytes: usize) {
+        self.recording = Some(Recording { recorder, before: self.image.clone(), max_bytes });
+    }
+
+    /// Returns those changes, after the last record.
+    pub(super) fn end_recording(&mut self) -> Vec<Change> {
+        self.record_batch();
+        self.recording.take().map(|it| it.recorder.finish()).unwrap_or_default()
+    }
+
+    /// Ends the last batch with the records of its changes.
+    fn record_batch(&mut self) {
+        let Some(mut recording) = self.recording.take() else { return };
+        if let Some(batch) = self.batches.last().filter(|_| self.contradiction.is_none()) {
+            let images = [&recording.before, &self.image];
+            let records = recording.recorder.record(images, batch, recording.max_bytes);
+            self.append(records);
+            recording.before = self.image.clone();
+        }
+        self.recording = Some(recording);
     }
 
     /// Makes its elections respect the brokers' reports.
@@ -100,8 +138,13 @@ impl<'a> Draft<'a> {
         let mut records = records.into_iter().peekable();
         let is_full = |batch: &Vec<Record>| batch.len() >= self.settings.batch_records;
         if records.peek().is_some() && self.batches.last().is_none_or(is_full) {
+            self.record_batch();
             self.batches.push(Vec::new());
         }
+        self.append(records);
+    }
+
+    fn append(&mut self, records: impl IntoIterator<Item = Record>) {
         for record in records {
             if let Err(error) = self.image.replay(&record) {
                 self.contradiction.get_or_insert(error);

@@ -11,6 +11,7 @@ use crate::io::peer::{
     CommittedIsr, Heartbeat, HeartbeatReply, IsrChange, MetadataFetch, MetadataFetched, PeerError,
     SnapshotFetch, SnapshotPiece,
 };
+use crate::metadata::changes::{Change, Signature};
 use crate::metadata::image::{Features, Reason};
 use crate::metadata::record::{BrokerId, DirectoryId};
 use crate::metadata::registration::Endpoint;
@@ -57,6 +58,45 @@ pub enum Request {
     ChangeVoters(VoterChange, u64),
     /// This node's own view. Every controller answers it at once.
     Status,
+    /// A client's request [that changes the metadata](Request::is_admin_change). Its changes go
+    /// into the list of changes.
+    By(Arc<Signature>, Box<Request>),
+}
+
+impl Request {
+    /// Whether it is an administrator's change of the metadata.
+    #[must_use]
+    pub fn is_admin_change(&self) -> bool {
+        match self {
+            Request::Admin(command) | Request::AdminWithFeatures(command, _) => {
+                !matches!(command, Command::Tiering(_))
+            }
+            Request::ElectLeaders(..)
+            | Request::Reassign(_)
+            | Request::ThrottleMoves(_)
+            | Request::Unregister(_)
+            | Request::UnregisterController(_) => true,
+            _ => false,
+        }
+    }
+
+    /// The request without its author, and that author.
+    #[must_use]
+    pub fn split(self) -> (Request, Option<Arc<Signature>>) {
+        match self {
+            Request::By(author, request) => (*request, Some(author)),
+            request => (request, None),
+        }
+    }
+
+    /// The inverse of [`split`](Self::split).
+    #[must_use]
+    pub fn by(self, author: Option<Arc<Signature>>) -> Request {
+        match author {
+            Some(author) => Request::By(author, Box::new(self)),
+            None => self,
+        }
+    }
 }
 
 /// A response without a top-level error.
@@ -96,6 +136,8 @@ pub enum Response {
     ChangeVoters,
     /// The node's view.
     Status(Box<ControllerStatus>),
+    /// The response to the request in it, and what that has changed.
+    By(Box<Response>, Vec<Change>),
 }
 
 /// An error with its explanation.

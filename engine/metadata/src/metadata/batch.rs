@@ -15,6 +15,15 @@ const NO_OP: &[u8] = &[1, 20, 0, 0];
 /// Bytes of the largest batch that is searched for NoOps. Kafka's have 72.
 const NO_OP_BATCH_BYTES: u64 = 128;
 
+/// The most bytes that a batch adds to a record's value.
+pub const RECORD_OVERHEAD: usize = 15;
+
+/// The most bytes that these records take in a batch.
+#[must_use]
+pub fn bytes(records: &[Record]) -> usize {
+    records.iter().map(|record| RECORD_OVERHEAD + record.encode().len()).sum()
+}
+
 /// One batch at offset 0 with these records; `None` when they are more than a batch can hold.
 #[must_use]
 pub fn encode(records: &[Record], now: Timestamp) -> Option<(BatchHeader, Bytes)> {

@@ -6,7 +6,8 @@ use std::fmt;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
-use crate::id::{LeaderEpoch, ProducerId, TopicId, TopicPartition};
+use crate::id::{LeaderEpoch, ProducerId, Timestamp, TopicId, TopicPartition};
+use crate::metadata::changes::{Change, Signature};
 use crate::metadata::image::Configs;
 use crate::metadata::record::{BrokerId, DirectoryId, QuotaEntity, QuotaValue};
 use crate::metadata::refusal::{
@@ -56,6 +57,10 @@ pub enum Command {
     /// Make the broker the leader of these partitions in their next leader epoch, or in the given
     /// one if that is higher. Deleted partitions are skipped.
     ElectLeaders(Vec<(TopicPartition, LeaderEpoch)>),
+    /// A client's command on a single node, whose changes go into the list of changes.
+    By(Arc<Signature>, Timestamp, Box<Command>),
+    /// Remove some changes from that list which are too old at this time, on a single node.
+    ExpireChanges(Timestamp),
 }
 
 impl Command {
@@ -83,7 +88,8 @@ impl Command {
             Command::UpdateFeatures(all, _) => all.len().saturating_mul(RECORD_BYTES),
             Command::Tiering(TieringCommand::Release(..)) => RECORD_BYTES,
             // The records of a deletion depend on the metadata, so it goes alone.
-            Command::Security(_) | Command::Tiering(_) => most,
+            Command::Security(_) | Command::Tiering(_) | Command::ExpireChanges(_) => most,
+            Command::By(_, _, command) => command.weight(most).saturating_add(3 * RECORD_BYTES),
             Command::AssignDirectories(all) => all.len().saturating_mul(RECORD_BYTES),
             Command::ElectLeaders(all) => all.len().saturating_mul(RECORD_BYTES),
             Command::AllocateProducerIds { .. } | Command::RegisterBroker(_) => RECORD_BYTES,
@@ -99,7 +105,9 @@ impl Command {
             Command::AlterConfigs(command) => command.mode,
             Command::AlterQuotas(command) => command.mode,
             Command::UpdateFeatures(_, mode) => *mode,
+            Command::By(_, _, command) => command.mode(),
             Command::DeleteTopics(_)
+            | Command::ExpireChanges(_)
             | Command::Security(_)
             | Command::Tiering(_)
             | Command::AssignDirectories(_)
@@ -391,6 +399,10 @@ pub enum Outcome {
     Elected,
     /// To `AllocateProducerIds`.
     ProducerIds(ProducerIdBlock),
+    /// To `By`: the outcome of its command, and what that has changed.
+    Recorded(Box<Outcome>, Vec<Change>),
+    /// To `ExpireChanges`: whether there were any.
+    Expired(bool),
 }
 
 /// What became of one topic to be created.

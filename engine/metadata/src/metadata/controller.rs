@@ -4,7 +4,8 @@
 use std::num::NonZeroU32;
 use std::sync::Arc;
 
-use crate::id::ProducerId;
+use crate::id::{ProducerId, Timestamp};
+use crate::metadata::changes::{self, Recorder};
 use crate::metadata::command::{Command, MAX_RECORDS, Mode, Outcome, ProducerIdBlock};
 use crate::metadata::delta::Delta;
 use crate::metadata::directories::Directories;
@@ -16,7 +17,7 @@ use crate::metadata::record::{Broker, DirectoryId, Record};
 use crate::metadata::refusal::Refusal;
 use crate::metadata::registration::RegisterBroker;
 use crate::metadata::tiering::{self, TieringCommand};
-use crate::metadata::{alter, create, delete, elect, features, grow, quotas, security};
+use crate::metadata::{alter, batch, create, delete, elect, features, grow, quotas, security};
 
 /// Features that only new metadata get by themselves. On an existing node the operator raises
 /// them, as in a cluster, once a return to the previous release is ruled out.
@@ -39,6 +40,8 @@ pub struct Controller {
     usable: Vec<DirectoryId>,
     /// The directories that refuse producers for lack of disk space.
     full: Vec<DirectoryId>,
+    /// Bytes of the largest batch.
+    max_bytes: usize,
     image: Arc<Image>,
 }
 
@@ -50,6 +53,7 @@ impl Controller {
             broker,
             usable: vec![broker.directory],
             full: Vec::new(),
+            max_bytes: usize::MAX,
             image: Arc::new(image),
         }
     }
@@ -64,6 +68,12 @@ impl Controller {
     #[must_use]
     pub fn with_full(self, full: Vec<DirectoryId>) -> Controller {
         Controller { full, ..self }
+    }
+
+    /// The same, listing only so many changes as keep a batch within these bytes.
+    #[must_use]
+    pub fn within(self, max_bytes: usize) -> Controller {
+        Controller { max_bytes, ..self }
     }
 
     /// The durable metadata.
@@ -93,7 +103,8 @@ impl Controller {
         missing.into_iter().map(|(name, level)| feature_level(name, *level)).collect()
     }
 
-    /// Decides one command against the durable image. Changes nothing.
+    /// Decides one command against the durable image, without regard to its author. Changes
+    /// nothing.
     #[must_use]
     pub fn decide(&self, command: &Command) -> Decision {
         decide(self, &self.image, command)
@@ -109,10 +120,18 @@ impl Controller {
     pub fn decide_all(&self, commands: &[Command]) -> Result<Vec<Decision>, ReplayError> {
         let mut image = Image::clone(&self.image);
         let mut decisions = Vec::with_capacity(commands.len());
+        let mut max_bytes = self.max_bytes;
         for command in commands {
-            let decision = decide(self, &image, command);
-            for record in &decision.records {
-                image.replay(record)?;
+            let (mut decision, before) = (decide(self, &image, command), image.clone());
+            decision.records.iter().try_for_each(|record| image.replay(record))?;
+            if let Command::By(signature, time, _) = command {
+                let mut recorder = Recorder::new(signature.clone(), *time);
+                let pages = recorder.record([&before, &image], &decision.records, max_bytes);
+                pages.iter().try_for_each(|record| image.replay(record))?;
+                decision.records.extend(pages);
+                max_bytes = max_bytes.saturating_sub(batch::bytes(&decision.records));
+                let recorded = |outcome| Outcome::Recorded(Box::new(outcome), recorder.finish());
+                decision.outcome = decision.outcome.map(recorded);
             }
             decisions.push(decision);
         }
@@ -189,8 +208,16 @@ fn try_decide(
             return Ok((elect::decide(broker, image, wanted), Outcome::Elected));
         }
         Command::AllocateProducerIds { count } => allocate(broker, image, *count)?,
+        Command::By(_, _, command) => return try_decide(controller, image, command),
+        Command::ExpireChanges(now) => return Ok(expire_changes(image, *now)),
     };
     Ok((finish(records, command, directories, image)?, outcome))
+}
+
+fn expire_changes(image: &Image, now: Timestamp) -> (Vec<Record>, Outcome) {
+    let records = changes::expire(image, now);
+    let outcome = Outcome::Expired(!records.is_empty());
+    (records, outcome)
 }
 
 fn finish(

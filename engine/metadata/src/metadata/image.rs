@@ -3,6 +3,7 @@
 
 mod acls;
 mod brokers;
+mod changes;
 mod error;
 mod kept;
 mod moves;
@@ -29,6 +30,8 @@ use crate::sorted::Sorted;
 
 pub use acls::acl_record;
 pub use brokers::{Address, Features, RegisteredBroker, RegisteredController};
+pub use changes::{Kind, Page};
+pub(super) use changes::{Pages, StoredPage};
 pub use error::{LoadError, LoadFault, ReplayError};
 use kept::Kept;
 use moves::Moves;
@@ -92,6 +95,7 @@ pub struct Image {
     quotas: ClientQuotas,
     pins: Pins,
     moves: Moves,
+    changes: Pages,
     partitions: u64,
     directories: Arc<BTreeMap<DirectoryId, u64>>,
     loads: ReplicaLoads,
@@ -387,6 +391,7 @@ impl Image {
                 all.retain(|_, configs| !configs.is_empty());
             }
             ConfigResource::Other(_) if self.moves.replay(record) => return,
+            ConfigResource::Other(_) if self.changes.replay(record) => return,
             ConfigResource::Other(_) => {}
         }
         self.kept.set_config(record);

@@ -15,6 +15,7 @@
 //! - [`name`]: which topic names are allowed
 //! - [`image`]: what the records so far add up to; [`group_config`]: a group's configs in it
 //! - [`batch`]: records as the batch that the log stores; [`snapshot`]: an image as a file
+//! - [`changes`]: the list of who has changed what
 //! - [`security`]: changes of ACLs, SCRAM credentials and delegation tokens
 //! - [`holds`]: held leaders of tiered partitions; [`tiering`]: the brokers' own commands
 //! - [`command`]: what may be asked, and the answers; [`refusal`]: the answers that are no
@@ -31,6 +32,7 @@
 
 pub mod alter;
 pub mod batch;
+pub mod changes;
 pub mod clear_elr;
 pub mod command;
 pub mod controller;

@@ -1,6 +1,7 @@
 //! Tests of the whole module, by subject.
 
 mod alter;
+mod changes;
 mod decide;
 mod directories;
 mod foreign;

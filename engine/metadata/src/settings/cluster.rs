@@ -37,6 +37,10 @@ pub const SHORT_SESSION_MS: u64 = 3_000;
 pub const CONTROLLERS_LACK_TIERING: &str =
     "the controllers lack Corelog's tiered storage; upgrade them, or migrate them to Corelog";
 
+/// Why there is no list of changes unless a controller [records them](records_changes).
+pub const CHANGES_NOT_RECORDED: &str =
+    "the controllers keep no list of changes; upgrade them, or migrate them to Corelog";
+
 /// Kafka's defaults.
 const KAFKA: Pace = Pace { heartbeat_ms: 2_000, session_ms: 9_000, fetch_timeout_ms: 2_000 };
 
@@ -86,6 +90,14 @@ pub fn is_single_node(broker: &RegisteredBroker) -> bool {
 #[must_use]
 pub fn reads_history(image: &Image) -> bool {
     finalized_level(image) >= HISTORY_LEVEL || image.brokers().all(is_single_node)
+}
+
+/// Whether a controller keeps the list of changes: a single node's does, and in a cluster those of
+/// the releases with [`HISTORY_LEVEL`]. The list itself needs no level.
+#[must_use]
+pub fn records_changes(image: &Image) -> bool {
+    image.brokers().all(is_single_node)
+        || image.controllers().any(|one| supports(&one.features, HISTORY_LEVEL))
 }
 
 /// Whether an operator has lowered the level to 0, in order to admit older nodes.

@@ -20,10 +20,11 @@ use crate::store::{PutMode, Response, StoreResult};
 const TICKS_APART: u64 = 5;
 
 /// The bytes of a snapshot object, which `metadata::snapshot::decode` reads without an id.
-/// A reader of the store gets no password from it.
+/// A reader of the store gets no password from it, and no list of changes.
 pub fn encode_snapshot(image: &Image, timestamp: Timestamp) -> Result<Bytes, String> {
     let id = SnapshotId { end: Offset(image.version() as i64), epoch: LeaderEpoch(0) };
-    Snapshot { id, image: Arc::new(image.clone().without_secrets()), timestamp }.encode()
+    let image = Arc::new(image.clone().without_secrets().without_changes());
+    Snapshot { id, image, timestamp }.encode()
 }
 
 #[derive(Debug)]

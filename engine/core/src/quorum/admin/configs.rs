@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::autopilot::settings as autopilot;
 use crate::id::PartitionIndex;
+use crate::metadata::changes;
 use crate::metadata::command::{AlterConfigs, Alteration, Altered, Configured, Mode};
 use crate::metadata::image::Configs;
 use crate::metadata::record::{BrokerId, ConfigRecord, ConfigResource};
@@ -56,10 +57,12 @@ fn check(draft: &Draft<'_>, Alteration { of, from, to }: &Alteration) -> Result<
         }
         _ => {}
     }
-    for (name, value) in autopilot::CONFIGS.map(|name| (name, new_value(name))) {
+    for name in autopilot::CONFIGS.into_iter().chain(changes::CONFIGS) {
+        let value = new_value(name);
+        let fault = if changes::CONFIGS.contains(&name) { changes::fault } else { autopilot::fault };
         let per_broker =
             value.and(*broker).map(|_| "cannot be set per broker; set it cluster-wide");
-        if let Some(why) = per_broker.or_else(|| autopilot::fault(name, value?)) {
+        if let Some(why) = per_broker.or_else(|| fault(name, value?)) {
             return refuse(name, why);
         }
     }

@@ -20,9 +20,10 @@ mod tiering;
 mod tests;
 
 use crate::id::Timestamp;
+use crate::metadata::batch::RECORD_OVERHEAD;
 use crate::metadata::command::{MAX_RECORDS, Mode};
 use crate::metadata::security::{CredentialChange, SecurityCommand, SecurityRefusal};
-use crate::metadata::{Command, Outcome, Record, Refusal, create, delete, grow, quotas, security};
+use crate::metadata::{Command, Outcome, Record, Refusal, changes, create, delete, grow, quotas, security};
 use crate::quorum::draft::Draft;
 
 pub(crate) use configs::adopt_min_isr;
@@ -38,9 +39,6 @@ pub const MAX_BATCH_BYTES: usize = 8 << 20;
 
 /// Bytes of a batch's header.
 const BATCH_OVERHEAD: usize = 61;
-
-/// The most bytes that a batch adds to a record's value.
-const RECORD_OVERHEAD: usize = 15;
 
 const OWN_CREDENTIAL: &str = "the request deletes the credential with which the active controller \
     logs in to controllers; first restart the nodes, one by one, with another user";
@@ -78,6 +76,15 @@ pub(crate) fn decide_among(
 /// Removes some expired delegation tokens. Returns whether there were any.
 pub(crate) fn remove_expired_tokens(draft: &mut Draft<'_>, now: Timestamp) -> bool {
     let (records, _) = security::decide(draft.image(), &SecurityCommand::RemoveExpiredTokens(now));
+    let has_any = !records.is_empty();
+    draft.write_together(records);
+    has_any
+}
+
+/// Removes some changes from the list that are beyond its retention. Returns whether there were
+/// any.
+pub(crate) fn expire_changes(draft: &mut Draft<'_>, now: Timestamp) -> bool {
+    let records = changes::expire(draft.image(), now);
     let has_any = !records.is_empty();
     draft.write_together(records);
     has_any
@@ -137,6 +144,8 @@ fn records(
         Command::AssignDirectories(_)
         | Command::AllocateProducerIds { .. }
         | Command::RegisterBroker(_)
+        | Command::By(..)
+        | Command::ExpireChanges(_)
         | Command::ElectLeaders(_) => panic!("{command:?} is not an operator's command"),
     })
 }

@@ -26,8 +26,8 @@ use crate::autopilot::history::History;
 use crate::autopilot::report::Reports;
 use crate::id::{CallId, Instant, LeaderEpoch, Offset};
 use crate::io::peer::PeerError;
-use crate::metadata::Image;
 use crate::metadata::record::BrokerId;
+use crate::metadata::{Image, changes};
 use crate::quorum::draft::Draft;
 use crate::quorum::fitness::FitnessTracker;
 use crate::quorum::io::ConnectionId;
@@ -35,6 +35,7 @@ use crate::quorum::notice::ControllerNotice;
 use crate::quorum::request::{ControllerError, Refused, ReplicaProgress, Request};
 use crate::quorum::{admin, control, partitions, records};
 use crate::settings::controller::ControllerSettings;
+use crate::steady_time::SteadyTime;
 use autopilot::Rounds;
 use newcomers::Newcomers;
 use spares::Spares;
@@ -87,6 +88,8 @@ pub(super) struct Leadership {
     observers: Observers,
     voter_change: Option<Change>,
     quiet_until: BTreeMap<Condition, Instant>,
+    /// The time by which the list of changes ages.
+    steady: SteadyTime,
 }
 
 impl Leadership {
@@ -116,6 +119,7 @@ impl Leadership {
             observers: Observers::default(),
             voter_change: None,
             quiet_until: BTreeMap::new(),
+            steady: changes::clock(&cx.node.image, now),
         };
         let (own, incarnation) = (cx.node.own.clone(), cx.node.incarnation);
         // The previous leader may have committed a change of the voters without its record.
@@ -327,6 +331,10 @@ impl Leadership {
                 let now = cx.now.wall;
                 self.write(cx, |draft| admin::remove_expired_tokens(draft, now))
             }
+            Task::ExpireChanges => {
+                let now = self.steady.at(cx.now).steady;
+                self.write(cx, |draft| admin::expire_changes(draft, now))
+            }
             Task::AddDecoyKey => self.write(cx, admin::add_decoy_key).map(|()| false),
             Task::CompleteMoves => self.write(cx, partitions::complete_moves),
             Task::RemoveThrottle => return self.remove_throttle(cx),
@@ -341,6 +349,9 @@ impl Leadership {
             Task::ElectUncleanly => cx.settings.unclean_interval_ms,
             Task::RemoveTokens if self.pipeline.image().token_count() > 0 => {
                 cx.settings.token_check_ms
+            }
+            Task::ExpireChanges if self.pipeline.image().has_changes() => {
+                changes::EXPIRY_INTERVAL_MS
             }
             _ => return,
         };

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::autopilot::settings::{self as autopilot, Settings};
 use crate::id::Instant;
 use crate::metadata::record::BrokerId;
-use crate::metadata::{Image, Record};
+use crate::metadata::{Image, Record, changes};
 use crate::quorum::partitions::avoided_nodes;
 use crate::settings::controller::{ControllerSettings, MIN_ISR, UNCLEAN_ELECTION};
 use crate::settings::throttle::{TEMPORARY_THROTTLE, THROTTLED_REPLICAS};
@@ -28,6 +28,8 @@ pub(super) enum Task {
     HandOver,
     /// Removes expired delegation tokens.
     RemoveTokens,
+    /// Removes old changes from the list.
+    ExpireChanges,
     /// Stores the secret for the salts of unknown SCRAM users.
     AddDecoyKey,
     /// Completes the reassignments that a lower `min.insync.replicas` allows.
@@ -163,6 +165,9 @@ impl Tasks {
         }
         if image.token_count() > 0 {
             self.schedule(Task::RemoveTokens, now.plus_ms(settings.token_check_ms.max(1)));
+        }
+        if image.has_changes() {
+            self.schedule(Task::ExpireChanges, now.plus_ms(changes::EXPIRY_INTERVAL_MS));
         }
         let lacks_key = image.scram_credential_count() > 0 && image.decoy_key().is_none();
         if lacks_key && settings.decoy_key.is_some() {

@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::acl::{AclId, Acls};
+use crate::acl::{Acl, AclId, Acls};
 use crate::metadata::image::brokers::{RegisteredBroker, RegisteredController, broker_id};
 use crate::metadata::image::error::ReplayError;
 use crate::metadata::image::scram::{Removals, decoy_config};
@@ -212,6 +212,11 @@ impl Image {
 
     pub(in crate::metadata) fn has_acl_id(&self, id: AclId) -> bool {
         self.kept.find(ACCESS_CONTROL_ENTRY, &[Value::Uuid(id)]).is_some()
+    }
+
+    pub(in crate::metadata) fn acl(&self, id: AclId) -> Option<Acl> {
+        let record = self.kept.find(ACCESS_CONTROL_ENTRY, &[Value::Uuid(id)])?;
+        acls::parse(record).map(|(_, acl)| acl)
     }
 
     /// The delegation token with this id. It may have expired.

@@ -49,6 +49,7 @@ impl Image {
             .chain(self.topics().flat_map(|topic| topic.records()))
             .chain(self.moves.records())
             .chain(quotas)
+            .chain(self.changes.records())
             .chain((next.0 > 0).then_some(producer_ids))
     }
 

@@ -8,7 +8,7 @@ use crate::big_endian::{
     DecodeError, Fault, Reader, put_bytes, put_list, put_nullable_string, put_string,
 };
 use crate::id::{LeaderEpoch, PartitionIndex, TopicId, TopicPartition};
-use crate::metadata::image::Configs;
+use crate::metadata::image::{Configs, Page};
 use crate::metadata::record::Record;
 
 /// A change that tiering, backups or a restore need. A repeated command does no harm.
@@ -36,6 +36,9 @@ pub enum TieringCommand {
     BeginTopic(RestoredTopic, String),
     /// Sets or removes configs of such a topic, which then takes writes.
     OpenTopic(TopicId, Vec<(String, Option<String>)>),
+    /// Adds changes that are no metadata to the list of changes. It is encoded as `SetConfigs`,
+    /// which an earlier release's controller refuses at once, without a failure of the connection.
+    RecordChanges(Vec<Page>),
 }
 
 /// A leader that must compare its log with the store.
@@ -110,6 +113,10 @@ impl TieringCommand {
                 out.put_slice(&id.0);
                 put_changes(&mut out, configs);
             }
+            TieringCommand::RecordChanges(pages) => {
+                let configs = pages.iter().map(|page| (page.label(), Some(page.text.clone())));
+                return TieringCommand::SetConfigs(configs.collect()).encode();
+            }
         }
         out.freeze()
     }
@@ -122,7 +129,7 @@ impl TieringCommand {
     pub fn decode(bytes: &[u8]) -> Result<TieringCommand, DecodeError> {
         let reader = &mut Reader::new(bytes);
         let command = match reader.array()? {
-            [0] => TieringCommand::SetConfigs(changes(reader)?),
+            [0] => configs_or_pages(changes(reader)?),
             [1] => TieringCommand::Hold(reader.list(|one| {
                 Ok(LeaderHold {
                     partition: partition(one)?,
@@ -183,6 +190,14 @@ fn put_changes(out: &mut BytesMut, configs: &[(String, Option<String>)]) {
 
 fn changes(reader: &mut Reader<'_>) -> Result<Vec<(String, Option<String>)>, DecodeError> {
     reader.list(|one| Ok((one.string()?.to_owned(), one.nullable_string()?.map(str::to_owned))))
+}
+
+fn configs_or_pages(configs: Vec<(String, Option<String>)>) -> TieringCommand {
+    let pages = configs.iter().map(|(name, text)| Page::labelled(name, text.as_deref()?));
+    match pages.collect::<Option<Vec<_>>>() {
+        Some(pages) if !pages.is_empty() => TieringCommand::RecordChanges(pages),
+        _ => TieringCommand::SetConfigs(configs),
+    }
 }
 
 fn put_leader(out: &mut BytesMut, partition: TopicPartition, epoch: LeaderEpoch) {

@@ -7,10 +7,10 @@ mod restored_topic;
 use std::collections::BTreeMap;
 
 use crate::id::LeaderEpoch;
-use crate::metadata::holds;
 use crate::metadata::image::{Image, tiered};
 use crate::metadata::placer::Placer;
 use crate::metadata::record::{MAX_STRING, Record};
+use crate::metadata::{changes, holds};
 
 pub use command::{LeaderHold, RestoredTopic, TieringCommand};
 pub use restore::is_restorable;
@@ -38,6 +38,7 @@ pub fn decide(
         TieringCommand::BeginTopic(topic, origin) => check_epoch(topic.leader_epoch)
             .and_then(|()| restored_topic::begin(placer, image, topic, origin)),
         TieringCommand::OpenTopic(id, configs) => restored_topic::open(image, *id, configs),
+        TieringCommand::RecordChanges(pages) => Ok(changes::add_once(image, pages)),
         _ if !tiered::is_restoring(image) => {
             Err("no restore is running; start one with `corelog cluster restore`".to_owned())
         }

@@ -150,6 +150,8 @@ fn only_the_broker_configs_that_the_controller_reads_are_checked() {
         (ALL, with("autopilot.interval.ms", "9"), Some("autopilot.interval.ms")),
         (ALL, with("autopilot.replace.after.ms", "15m"), Some("autopilot.replace.after.ms")),
         (ALL, with("autopilot.copy.rate", "0"), Some("autopilot.copy.rate")),
+        (ALL, with("changes.retention.ms", "1000"), None),
+        (ALL, with("changes.retention.bytes", "1000"), Some("changes.retention.bytes")),
     ] {
         let mut cluster = cluster(true);
         let command = replace(&cluster.image, of, &to);

@@ -49,6 +49,7 @@ impl Newcomers {
 }
 
 fn depends_on_brokers(request: &Request) -> bool {
+    let request = if let Request::By(_, inner) = request { &**inner } else { request };
     let (Request::Admin(command) | Request::AdminWithFeatures(command, _)) = request else {
         return false;
     };

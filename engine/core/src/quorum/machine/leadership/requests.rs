@@ -1,11 +1,14 @@
 //! The leader's requests: which of them wait, and who decides them.
 
+use std::sync::Arc;
+
 use super::{Condition, Leadership, Queued};
 use crate::autopilot::room::Rooms;
 use crate::autopilot::settings::Settings;
 use crate::id::{BrokerEpoch, CallId, ProducerId, Timestamp};
 use crate::io::peer::{IsrChange, PeerError};
 use crate::metadata::Record;
+use crate::metadata::changes::{Recorder, Signature};
 use crate::metadata::command::Command;
 use crate::metadata::image::Features;
 use crate::metadata::record::BrokerId;
@@ -68,47 +71,70 @@ impl Leadership {
     pub(super) fn execute(&mut self, queued: Queued, cx: &mut Context<'_>) {
         let queued = self.newcomers.hold(queued, cx.now.instant).and_then(|it| self.hold(it, cx));
         let Some(Queued { call, connection, request }) = queued else { return };
+        let (request, author) = request.split();
         let response = match request {
             Request::Fetch(observer, fetch) => {
                 return self.observers.fetch((call, connection), observer, fetch, cx);
             }
             Request::FetchSnapshot(fetch) => return Observers::fetch_snapshot(call, &fetch, cx),
-            Request::DescribeQuorum => {
-                let mut description = Box::new(self.observers.describe(cx));
-                let lines = self.history.lines().cloned().collect();
-                description.autopilot = (Settings::of(self.pipeline.image()), lines);
-                let (findings, now) = (&mut description.findings, cx.now.instant);
-                self.comparisons.add_findings(findings, now);
-                findings.add_all(cx.node.judge.findings(self.pipeline.image()).into_iter());
-                self.sessions.add_findings(findings, self.pipeline.image(), now);
-                let autopilots = self.rounds.findings.iter().chain(&self.spares.finding);
-                autopilots.for_each(|finding| findings.add(finding.clone()));
-                return cx.respond(call, Ok(Response::DescribeQuorum(description)));
-            }
+            Request::DescribeQuorum => return self.describe_quorum(call, cx),
             Request::ChangeVoters(change, timeout_ms) => {
                 return self.change_voters(call, change, timeout_ms, cx);
             }
             Request::Heartbeat(id, heartbeat) => return self.heartbeat(call, id, &heartbeat, cx),
             Request::Register(request) => self.register(&request, cx).map(Response::Register),
             Request::Unregister(id) => {
-                let result = self.decide(cx, |draft, _| registration::unregister(draft, id));
-                result.map(|()| self.sessions.remove(id)).map(|()| Response::Unregister)
+                let unregister = |draft: &mut Draft<'_>| {
+                    registration::unregister(draft, id).map(|()| Response::Unregister)
+                };
+                self.decide_for(author, cx, unregister).inspect(|_| self.sessions.remove(id))
             }
             Request::UnregisterController(id) => {
                 let own = cx.node.own.id.node;
-                self.decide(cx, |draft, _| registration::unregister_controller(draft, id, own))
-                    .map(|()| Response::UnregisterController)
+                self.decide_for(author, cx, |draft| {
+                    registration::unregister_controller(draft, id, own)?;
+                    Ok(Response::UnregisterController)
+                })
             }
             Request::AlterPartition(id, epoch, changes) => self.alter_isrs(id, epoch, &changes, cx),
-            Request::Admin(command) => self.admin(&command, &[], cx),
-            Request::AdminWithFeatures(command, reports) => self.admin(&command, &reports, cx),
+            Request::Admin(command) => self.admin(author, &command, &[], cx),
+            Request::AdminWithFeatures(command, reports) => self.admin(author, &command, &reports, cx),
             Request::Image => Ok(Response::Image(self.pipeline.image().clone())),
             request => {
                 let now = cx.now.wall;
-                self.decide(cx, |draft, _| decide(draft, request, now))
+                self.decide_for(author, cx, |draft| decide(draft, request, now))
             }
         };
         self.pipeline.respond(call, response, cx);
+    }
+
+    fn describe_quorum(&mut self, call: CallId, cx: &mut Context<'_>) {
+        let mut description = Box::new(self.observers.describe(cx));
+        let lines = self.history.lines().cloned().collect();
+        description.autopilot = (Settings::of(self.pipeline.image()), lines);
+        let (findings, now) = (&mut description.findings, cx.now.instant);
+        self.comparisons.add_findings(findings, now);
+        findings.add_all(cx.node.judge.findings(self.pipeline.image()).into_iter());
+        self.sessions.add_findings(findings, self.pipeline.image(), now);
+        let autopilots = self.rounds.findings.iter().chain(&self.spares.finding);
+        autopilots.for_each(|finding| findings.add(finding.clone()));
+        cx.respond(call, Ok(Response::DescribeQuorum(description)));
+    }
+
+    /// Decides a request, and records its changes if it has an author.
+    fn decide_for(
+        &mut self,
+        author: Option<Arc<Signature>>,
+        cx: &mut Context<'_>,
+        decide: impl FnOnce(&mut Draft<'_>) -> Result<Response, Refused>,
+    ) -> Result<Response, Refused> {
+        let now = cx.now.wall;
+        self.decide(cx, |draft, _| {
+            let Some(author) = author else { return decide(draft) };
+            draft.begin_recording(Recorder::new(author, now), admin::MAX_BATCH_BYTES);
+            let response = decide(draft)?;
+            Ok(Response::By(Box::new(response), draft.end_recording()))
+        })
     }
 
     /// An ISR below the minimum leaves replicas in the ELR. A leader that still applies a lower
@@ -136,6 +162,7 @@ impl Leadership {
 
     fn admin(
         &mut self,
+        author: Option<Arc<Signature>>,
         command: &Command,
         reports: &[(BrokerId, Features)],
         cx: &mut Context<'_>,
@@ -145,7 +172,7 @@ impl Leadership {
         let reported = reports.iter().map(|(id, features)| (*id, Some(features)));
         let controllers = Vec::from_iter(reported.chain(silent.map(|one| (one.id.node, None))));
         let rooms = Rooms::new(self.pipeline.image(), &self.reports, cx.now.instant);
-        self.decide(cx, |draft, _| {
+        self.decide_for(author, cx, |draft| {
             draft.set_rooms(rooms);
             Ok(Response::Admin(admin::decide_among(draft, command, &controllers)))
         })

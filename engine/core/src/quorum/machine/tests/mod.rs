@@ -2,6 +2,7 @@
 
 mod autopilot;
 mod brokers;
+mod changes;
 mod comparisons;
 mod fitness;
 mod foundations;
