@@ -9,6 +9,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use corelog_metadata::autopilot::settings as autopilot;
+use corelog_metadata::metadata::changes;
 
 use super::broker::Config;
 use super::client_metrics;
@@ -26,7 +27,7 @@ use super::topic_values::{TopicValues, inherited};
 use super::value::Value;
 
 /// These exist only as dynamic configs. Kafka describes those only while they are set.
-pub(super) const ONLY_WHEN_SET: [&str; 8] = [
+pub(super) const ONLY_WHEN_SET: [&str; 10] = [
     "leader.replication.throttled.rate",
     "follower.replication.throttled.rate",
     roles::CLUSTER_WIDE[0],
@@ -35,6 +36,8 @@ pub(super) const ONLY_WHEN_SET: [&str; 8] = [
     autopilot::INTERVAL,
     autopilot::REPLACE_AFTER,
     autopilot::COPY_RATE,
+    changes::RETENTION_MS,
+    changes::RETENTION_BYTES,
 ];
 
 const MIN_ISR: &str = "min.insync.replicas";

@@ -1,6 +1,7 @@
 //! The roles that the settings give a node.
 
 use corelog_metadata::autopilot::settings as autopilot;
+use corelog_metadata::metadata::changes;
 use corelog_metadata::settings::controller::DRAINED_NODES;
 
 use super::rows::cluster_settings::CONTROLLER;
@@ -13,9 +14,9 @@ pub(super) const VOTERS: &str = "controller.quorum.voters";
 /// The settings that exist only as dynamic configs of all brokers of a cluster.
 pub(super) const CLUSTER_WIDE: [&str; 2] = [DRAINED_NODES, "replication.throttle.temporary"];
 
-/// Those, and the autopilot's, which a single node has too.
+/// Those, and those of the autopilot and of the list of changes, which a single node has too.
 pub(super) fn of_all_brokers() -> impl Iterator<Item = &'static str> {
-    CLUSTER_WIDE.into_iter().chain(autopilot::CONFIGS)
+    CLUSTER_WIDE.into_iter().chain(autopilot::CONFIGS).chain(changes::CONFIGS)
 }
 
 /// Whether `process.roles` has this role.

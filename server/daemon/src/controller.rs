@@ -337,9 +337,10 @@ struct LocalQuorum {
 impl Quorum for LocalQuorum {
     fn call(&self, connection: ConnectionId, request: Request) -> Pending {
         let is_update = |command: &Command| matches!(command, Command::UpdateFeatures(..));
+        let (request, author) = request.split();
         let command = match request {
             Request::Admin(command) if is_update(&command) || needed_level(&command) > 0 => command,
-            other => return self.handle.call(connection, other),
+            other => return self.handle.call(connection, other.by(author)),
         };
         let (handle, survey) = (self.handle.clone(), self.survey.clone());
         Box::pin(async move {
@@ -350,7 +351,7 @@ impl Quorum for LocalQuorum {
                 }
                 _ => Vec::new(),
             };
-            handle.call(connection, Request::AdminWithFeatures(command, reports)).await
+            handle.call(connection, Request::AdminWithFeatures(command, reports).by(author)).await
         })
     }
 

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use corelog_core::io::request::{Reply, Request};
-use corelog_core::metadata::Command;
+use corelog_core::metadata::{Command, Outcome};
 use corelog_drive::{Answer, Charge, Close};
 use corelog_wire::api::Response;
 use corelog_wire::error_code::ErrorCode;
@@ -100,10 +100,25 @@ impl Call {
         ApiError::new(code, why)
     }
 
-    /// Sends a command to the controller, and logs a refusal by one of its limits.
+    /// Sends a command to the controller, and logs its changes, or a refusal by one of its limits.
     pub(crate) async fn change_metadata(&self, command: Command) -> Reply {
-        self.begin_change();
-        let reply = self.broker.shard.submit(Request::Metadata(command)).await;
+        let (shard, access) = (&self.broker.shard, self.access());
+        // The controller lists the changes even if the client hangs up, but it does not log them.
+        if access.is_audited() {
+            self.begin_change();
+        }
+        let signature = access.signature(&self.client_id);
+        let command = match command {
+            Command::Tiering(_) => command,
+            _ => Command::By(signature.clone(), shard.now().wall, Box::new(command)),
+        };
+        let reply = match shard.submit(Request::Metadata(command)).await {
+            Reply::Metadata(Ok(Outcome::Recorded(outcome, changes))) => {
+                shard.map(changes, |change| access.log_change(&signature.author, &change)).await;
+                Reply::Metadata(Ok(*outcome))
+            }
+            reply => reply,
+        };
         if let Some((limit, why)) = Limit::of_metadata(&reply) {
             self.log_limit(limit, why);
         }

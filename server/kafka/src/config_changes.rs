@@ -5,11 +5,11 @@
 //! only accepts them if nobody has changed those meanwhile; else they are computed again.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 use std::sync::Arc;
 
 use corelog_core::acl::Operation;
 use corelog_core::io::request::Reply;
+use corelog_core::metadata::changes::Change;
 use corelog_core::metadata::command::{AlterConfigs, Alteration, Altered, Configured, Mode};
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::refusal::AlterRefusal;
@@ -23,7 +23,7 @@ use crate::call::Call;
 use crate::certificates;
 pub(crate) use crate::changes::{Changes, after};
 use crate::config_resource::{
-    self, BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_broker, check_subscription,
+    BROKER, BROKER_LOGGER, CLIENT_METRICS, GROUP, TOPIC, check_broker, check_subscription,
     unknown_type,
 };
 use crate::limits::{Limit, LogLimit};
@@ -54,17 +54,6 @@ pub(crate) struct ResourceChanges {
     pub(crate) changes: Result<Changes, ApiError>,
 }
 
-/// For the audit log. Values may be secrets, so it has only the names.
-impl fmt::Display for ResourceChanges {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let verb = if matches!(self.changes, Ok(Changes::All(_))) { "replaced" } else { "altered" };
-        let mut names = self.changes.as_ref().map(Changes::names).unwrap_or_default();
-        names.dedup_by(|next, last| mirror::is_continuation(next) && next.starts_with(*last));
-        let kind = config_resource::type_name(self.resource_type);
-        write!(f, "{verb} configs of {kind} '{}': {}", self.resource_name, names.join(", "))
-    }
-}
-
 /// Changes the settings of each resource for which that is possible; a response for each.
 pub(crate) async fn alter(
     call: &Call,
@@ -83,12 +72,9 @@ pub(crate) async fn alter(
             changes.warn_of_no_effect();
         }
     }
-    let (mut responses, access) = (Vec::with_capacity(resources.len()), call.access());
+    let mut responses = Vec::with_capacity(resources.len());
     for (resource, result) in resources.into_iter().zip(results.into_iter().flatten()) {
         broker.shard.yield_if_needed().await;
-        if result.is_ok() && mode == Mode::Apply && resource.resource_type != BROKER_LOGGER {
-            access.audit_change(&resource);
-        }
         responses.push(response(resource.resource_type, resource.resource_name, result.err()));
     }
     responses
@@ -102,6 +88,7 @@ async fn decide_locally(
 ) -> Vec<Option<Result<(), ApiError>>> {
     let twice = named_twice(&call.broker, resources).await;
     let (mut results, access) = (Vec::with_capacity(resources.len()), call.access());
+    let mut changed = Vec::new();
     for resource in resources {
         call.broker.shard.yield_if_needed().await;
         let is_twice = twice.contains(&(resource.resource_type, &resource.resource_name[..]));
@@ -118,7 +105,8 @@ async fn decide_locally(
             results.push(Some(Err(denied)));
             continue;
         }
-        let result = match local_result(call, call.broker.id(), resource, is_twice, mode) {
+        let id = call.broker.id();
+        let result = match local_result(call, id, resource, is_twice, (mode, &mut changed)) {
             // Also in a cluster, whose controller may be Apache Kafka's.
             None if *resource_type == GROUP => {
                 access.check_dead_letter_topic(&call.broker.image(), resource).err().map(Err)
@@ -126,11 +114,9 @@ async fn decide_locally(
             None => check_certificates(call, resource).await.err().map(Err),
             result => result,
         };
-        if result == Some(Ok(())) && mode == Mode::Apply {
-            access.audit_change(resource);
-        }
         results.push(result);
     }
+    call.record_changes(changed).await;
     results
 }
 
@@ -148,20 +134,26 @@ async fn check_certificates(call: &Call, resource: &ResourceChanges) -> Result<(
         .await
 }
 
-/// The same for one resource. A broker or its loggers must be those of the node `id`.
+/// The same for one resource. A broker or its loggers must be those of the node `id`. New levels
+/// of loggers are added to `changed`.
 pub(crate) fn local_result(
     call: &impl LogLimit,
     id: i32,
     resource: &ResourceChanges,
     is_twice: bool,
-    mode: Mode,
+    (mode, changed): (Mode, &mut Vec<Change>),
 ) -> Option<Result<(), ApiError>> {
     if is_twice {
         return Some(Err(invalid_request("Each resource must appear at most once.")));
     }
     match check(call, id, resource) {
         Err(error) => Some(Err(error)),
-        Ok(()) => (resource.resource_type == BROKER_LOGGER).then(|| alter_loggers(resource, mode)),
+        Ok(()) => (resource.resource_type == BROKER_LOGGER).then(|| {
+            let before = logger_configs::levels();
+            alter_loggers(resource, mode)?;
+            changed.extend(logger_configs::change_since(id, &before));
+            Ok(())
+        }),
     }
 }
 

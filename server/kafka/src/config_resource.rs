@@ -10,18 +10,6 @@ pub(crate) const BROKER_LOGGER: i8 = 8;
 pub(crate) const CLIENT_METRICS: i8 = 16;
 pub(crate) const GROUP: i8 = 32;
 
-/// The name of a type, for the log.
-pub(crate) fn type_name(code: i8) -> &'static str {
-    match code {
-        TOPIC => "topic",
-        BROKER => "broker",
-        BROKER_LOGGER => "the loggers of node",
-        CLIENT_METRICS => "client metrics",
-        GROUP => "group",
-        _ => "resource",
-    }
-}
-
 /// Checks that a resource names the broker of this id.
 pub(crate) fn check_broker(id: i32, name: &str) -> Result<(), ApiError> {
     if name == id.to_string() {

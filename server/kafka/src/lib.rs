@@ -19,6 +19,7 @@ mod autopilot;
 mod broker;
 mod call;
 mod certificates;
+mod change_upkeep;
 mod changes;
 mod client;
 mod client_list;
@@ -88,6 +89,7 @@ use corelog_config::broker::Config;
 use corelog_metrics::monitor::Monitor;
 
 pub use acting::{Actor, LocalListener};
+pub use authorization::record_service_changes;
 pub use authorization::{audit_http_denial, audit_service_change, audit_service_denial};
 pub use certificates::{RestoreCertificates, TlsListener};
 pub use credentials::ImageCredentials;

@@ -1,5 +1,6 @@
 //! The levels of loggers as the configs of a BROKER_LOGGER resource (KIP-412).
 
+use corelog_core::metadata::changes::{Action, Change, Field, Kind};
 use corelog_core::metadata::command::Mode;
 use corelog_wire::error_code::ErrorCode;
 use tracing::level_filters::LevelFilter;
@@ -49,6 +50,22 @@ pub(crate) fn alter(changes: &[(String, AlterOp)], mode: Mode) -> Result<(), Api
         }
     }
     Ok(())
+}
+
+/// The level of every logger.
+pub(crate) fn levels() -> Vec<LevelFilter> {
+    Logger::all().map(Logger::level).collect()
+}
+
+/// How the loggers of the node with this id differ from earlier [`levels`], if they do.
+pub(crate) fn change_since(id: i32, before: &[LevelFilter]) -> Option<Change> {
+    let changed = Logger::all().zip(before).filter(|(logger, old)| logger.level() != **old);
+    let fields = changed.map(|(logger, old)| {
+        Field::new(logger.name(), Some(name_of(*old)), Some(name_of(logger.level())))
+    });
+    let summary = format_args!("altered configs of the loggers of node '{id}'");
+    let change = Change::new(Kind::Logger, Action::Altered, id, summary).with(fields);
+    (!change.fields.is_empty()).then_some(change)
 }
 
 fn name_of(level: LevelFilter) -> &'static str {

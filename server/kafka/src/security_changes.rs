@@ -41,7 +41,7 @@ pub(crate) trait Change: Refuse {
     /// The command, or the error of the whole request.
     fn command(&self, cx: &Context) -> Result<SecurityCommand, ApiError>;
 
-    /// The response once the change is durable. Writes the change to the audit log.
+    /// The response once the change is durable.
     fn response(&self, cx: &Context, outcome: SecurityOutcome) -> Self::Response;
 
     /// The response for an error of the whole request.

@@ -254,7 +254,8 @@ impl Service for BrokerService {
         let questions = answer_questions(&self.monitor, self.counters.clone(), check);
         let (broker, topics) = (self.broker.clone(), self.dead_letter_topics.clone());
         let both = futures_lite::future::or(questions, async move { topics.run(&broker).await });
-        Box::pin(crate::security_upkeep::beside(self.broker.clone(), both))
+        let all = futures_lite::future::or(both, crate::change_upkeep::run(self.broker.clone()));
+        Box::pin(crate::security_upkeep::beside(self.broker.clone(), all))
     }
 
     fn peer_protocol(&self) -> Option<Rc<dyn PeerProtocol>> {

@@ -71,6 +71,9 @@ async fn perform(call: &Call, command: TieringCommand) -> Result<Str, ErrorCode>
     if !call.access().allows_cluster(right) {
         return Err(ErrorCode::ClusterAuthorizationFailed);
     }
+    if matches!(command, TieringCommand::RecordChanges(_)) {
+        return Err(ErrorCode::InvalidRequest);
+    }
     let image = call.broker.image();
     let is_unused = reclaimed > 0 && tiered::owner(&image).is_none();
     if is_unused || call.broker.config.remote.store.is_none() {

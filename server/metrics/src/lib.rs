@@ -17,6 +17,7 @@ mod label;
 pub mod mirrors;
 pub mod monitor;
 pub mod names;
+pub mod outbox;
 pub mod prometheus;
 pub mod report;
 pub mod services;

@@ -153,6 +153,7 @@ pub struct Monitor {
     pub(super) stop: Stop,
     pub telemetry: Arc<Telemetry>,
     pub activity: Activity,
+    pub outbox: crate::outbox::Outbox,
     /// Set if the broker has an object store.
     pub restore: OnceLock<RestoreOrders>,
     registered: Mutex<BTreeMap<ShardId, mpsc::Sender<Question>>>,
@@ -172,6 +173,7 @@ impl Monitor {
             stop,
             telemetry: Arc::default(),
             activity: Activity::default(),
+            outbox: Default::default(),
             restore: OnceLock::new(),
             registered: Mutex::default(),
             shards: OnceLock::new(),

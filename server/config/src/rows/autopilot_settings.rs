@@ -29,6 +29,6 @@ pub(crate) const AUTOPILOT: &[Setting] = &[
     ),
 ];
 
-const fn number(values: RangeInclusive<i64>, unit: Unit) -> Kind {
+pub(super) const fn number(values: RangeInclusive<i64>, unit: Unit) -> Kind {
     long(*values.start(), *values.end()).of(unit)
 }

@@ -2,6 +2,7 @@
 //! or that tools read, and Corelog's own.
 
 use super::autopilot_settings::AUTOPILOT;
+use super::change_settings::CHANGES;
 use super::cluster_settings::{CLUSTER, CONTROLLER};
 use super::core_settings::{MEMORY_PER_CORE, SHARDS};
 use super::metadata_settings::METADATA;
@@ -28,6 +29,7 @@ pub(crate) const BROKER: &[SettingGroup] = &[
     SettingGroup { title: "A broker in a cluster", rows: CLUSTER },
     SettingGroup { title: "A controller", rows: CONTROLLER },
     SettingGroup { title: "The autopilot", rows: AUTOPILOT },
+    SettingGroup { title: "The list of changes", rows: CHANGES },
     SettingGroup { title: "Cores, memory and disk", rows: MACHINE },
     SettingGroup { title: "Shards", rows: SHARDS },
     SettingGroup { title: "Topics", rows: TOPICS },

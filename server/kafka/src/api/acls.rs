@@ -156,14 +156,13 @@ impl Change for CreateAclsRequest {
         Ok(SecurityCommand::CreateAcls(self.creations.iter().flat_map(acl).collect(), cx.random))
     }
 
-    fn response(&self, cx: &Context, outcome: SecurityOutcome) -> CreateAclsResponse {
+    fn response(&self, _: &Context, outcome: SecurityOutcome) -> CreateAclsResponse {
         let SecurityOutcome::AclsCreated(decided) = outcome else { unreachable!("{outcome:?}") };
         let mut decided = decided.into_iter();
         let results = self.creations.iter().map(|creation| {
-            let created = acl(creation).and_then(|acl| {
+            let created = acl(creation).and_then(|_| {
                 let result = decided.next().expect("each valid ACL has a result");
-                let result = result.map_err(|why| translate::security::refused(&why));
-                result.map(|()| cx.access.audit_change(format_args!("created the ACL {acl}")))
+                result.map_err(|why| translate::security::refused(&why))
             });
             let (error_code, message) = ApiError::fields(created.err());
             AclCreationResult { error_code, error_message: Some(message.unwrap_or_default()) }
@@ -192,11 +191,10 @@ impl Change for DeleteAclsRequest {
         Ok(SecurityCommand::DeleteAcls(self.filters.iter().flat_map(filter).collect()))
     }
 
-    fn response(&self, cx: &Context, outcome: SecurityOutcome) -> DeleteAclsResponse {
+    fn response(&self, _: &Context, outcome: SecurityOutcome) -> DeleteAclsResponse {
         let SecurityOutcome::AclsDeleted(decided) = outcome else { unreachable!("{outcome:?}") };
         let mut decided = decided.into_iter();
         let deleted = |acl: Acl| {
-            cx.access.audit_change(format_args!("deleted the ACL {acl}"));
             DeleteAclsMatchingAcl {
                 resource_type: acl.resource_type.code(),
                 resource_name: acl.resource_name.into(),

@@ -56,12 +56,8 @@ impl Handler for AlterClientQuotasRequest {
         let mode = if self.validate_only { Mode::ValidateOnly } else { Mode::Apply };
         let command = AlterQuotas { alterations, mode, max_entities: ENTITIES };
         let mut decided = alter(&call, command).await.into_iter();
-        let access = call.access();
         let entries = shard.map(checked, |(entity, error)| {
             let (error_code, error_message) = ApiError::fields(error.or_else(|| decided.next()?));
-            if error_code == ErrorCode::None && mode == Mode::Apply {
-                access.audit_change(format_args!("altered quotas of {}", entity::text(&entity)));
-            }
             EntryResult { error_code, error_message, entity }
         });
         let entries = entries.await;

@@ -1,8 +1,6 @@
 //! AlterUserScramCredentials (KIP-554). The metadata get the keys that are derived from a salted
 //! password, never that itself.
 
-use std::collections::BTreeSet;
-
 use corelog_core::metadata::image::StoredCredential;
 use corelog_core::metadata::security::{CredentialChange, SecurityCommand, SecurityOutcome};
 use corelog_drive::{Answer, Close};
@@ -61,16 +59,8 @@ impl Change for AlterUserScramCredentialsRequest {
         Ok(SecurityCommand::AlterCredentials(deletions.chain(upsertions).collect()))
     }
 
-    fn response(&self, cx: &Context, outcome: SecurityOutcome) -> Self::Response {
+    fn response(&self, _: &Context, outcome: SecurityOutcome) -> Self::Response {
         let SecurityOutcome::Credentials(users) = outcome else { unreachable!("{outcome:?}") };
-        let changed = users.iter().filter(|(_, result)| result.is_ok());
-        let changed: BTreeSet<&str> = changed.map(|(user, _)| user.as_str()).collect();
-        let deleted = self.deletions.iter().map(|one| ("deleted", &*one.name, one.mechanism));
-        let set = self.upsertions.iter().map(|one| ("set", &*one.name, one.mechanism));
-        for (verb, user, id) in deleted.chain(set).filter(|(_, user, _)| changed.contains(user)) {
-            let mechanism = ScramMechanism::from_id(id).map_or("", ScramMechanism::name);
-            cx.access.audit_change(format_args!("{verb} the {mechanism} credential of {user:?}"));
-        }
         let results = users.into_iter().map(|(user, decided)| {
             result(user.into(), decided.err().as_ref().map(translate::security::refused))
         });

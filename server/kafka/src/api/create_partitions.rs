@@ -91,7 +91,7 @@ async fn grow(
     names: Vec<Arc<str>>,
     command: CreatePartitions,
 ) -> Vec<CreatePartitionsTopicResult> {
-    let (shard, access, mode) = (&call.broker.shard, call.access(), command.mode);
+    let shard = &call.broker.shard;
     let (grown, failure) = match call.change_metadata(Command::CreatePartitions(command)).await {
         Reply::Metadata(Ok(Outcome::Grown(grown))) => (grown, None),
         Reply::Metadata(Err(error)) => (Vec::new(), Some(translate::metadata(&error))),
@@ -101,9 +101,6 @@ async fn grow(
     let finish = |name: Arc<str>| {
         let refusal = grown.next().and_then(Result::err);
         let error = refusal.as_ref().map(translate::grow).or_else(|| failure.clone());
-        if error.is_none() && mode == Mode::Apply {
-            access.audit_change(format_args!("added partitions to topic {name}"));
-        }
         result(Str::from(name.to_string()), error)
     };
     shard.map(names, finish).await

@@ -113,20 +113,7 @@ pub(crate) async fn create(
         }
         other => unreachable!("a command for topics has the reply {other:?}"),
     };
-    for created in results.iter().flatten().filter(|one| mode == Mode::Apply && one.result.is_ok())
-    {
-        broker.shard.yield_if_needed().await;
-        access.audit_change(audit_line(created));
-    }
     (results, refused)
-}
-
-/// The audit log's text for a created topic, with the configs that tie the topic to a mirror.
-pub(crate) fn audit_line(created: &CreateResult) -> String {
-    let configs = created.result.iter().flat_map(|topic| topic.configs.iter());
-    let of_mirror = configs.filter(|(name, _)| mirror_rules::is_mirror_config(name));
-    let line = format!("created topic {}", created.name);
-    of_mirror.fold(line, |line, (name, value)| format!("{line}, {name}={value}"))
 }
 
 /// How often a request has each name.

@@ -172,8 +172,6 @@ impl Change for CreateDelegationTokenRequest {
 
     fn response(&self, cx: &Context, outcome: SecurityOutcome) -> CreateDelegationTokenResponse {
         let (token, sender) = (changed(outcome), cx.access.principal());
-        let (id, of) = (&token.id, &token.owner);
-        cx.access.audit_change(format_args!("created the delegation token {id:?} of {of:?}"));
         CreateDelegationTokenResponse {
             issue_timestamp_ms: token.issued.0,
             expiry_timestamp_ms: token.expiry.0,
@@ -209,14 +207,6 @@ fn update(cx: &Context, sent: &[u8], period_ms: i64) -> Result<Box<TokenUpdate>,
     Ok(Box::new(TokenUpdate { id, principal, now: cx.now, period_ms }))
 }
 
-/// Writes a token's new expiry to the audit log, and returns it.
-fn audit_expiry(cx: &Context, outcome: SecurityOutcome) -> i64 {
-    let DelegationToken { id, expiry, .. } = changed(outcome);
-    let ms = expiry.0.saturating_sub(cx.now.0);
-    cx.access.audit_change(format_args!("set the delegation token {id:?} to expire in {ms} ms"));
-    expiry.0
-}
-
 impl Refuse for RenewDelegationTokenRequest {
     fn refuse(self, ApiError { code, .. }: ApiError) -> RenewDelegationTokenResponse {
         let expiry_timestamp_ms = no_time(code);
@@ -232,8 +222,8 @@ impl Change for RenewDelegationTokenRequest {
         update(cx, &self.hmac, period_ms).map(SecurityCommand::RenewToken)
     }
 
-    fn response(&self, cx: &Context, outcome: SecurityOutcome) -> RenewDelegationTokenResponse {
-        let expiry_timestamp_ms = audit_expiry(cx, outcome);
+    fn response(&self, _: &Context, outcome: SecurityOutcome) -> RenewDelegationTokenResponse {
+        let expiry_timestamp_ms = changed(outcome).expiry.0;
         RenewDelegationTokenResponse { expiry_timestamp_ms, ..Default::default() }
     }
 }
@@ -258,8 +248,8 @@ impl Change for ExpireDelegationTokenRequest {
         update(cx, &self.hmac, self.expiry_time_period_ms).map(SecurityCommand::ExpireToken)
     }
 
-    fn response(&self, cx: &Context, outcome: SecurityOutcome) -> ExpireDelegationTokenResponse {
-        let expiry_timestamp_ms = audit_expiry(cx, outcome);
+    fn response(&self, _: &Context, outcome: SecurityOutcome) -> ExpireDelegationTokenResponse {
+        let expiry_timestamp_ms = changed(outcome).expiry.0;
         ExpireDelegationTokenResponse { expiry_timestamp_ms, ..Default::default() }
     }
 }

@@ -100,14 +100,7 @@ async fn delete(call: &Call, topics: Vec<TopicRef>) -> Vec<DeletableTopicResult>
     match call.change_metadata(Command::DeleteTopics(topics.clone())).await {
         Reply::Metadata(Ok(Outcome::Deleted(results))) => {
             shard.free(topics).await;
-            let access = call.access();
-            let finish = |deleted: DeleteResult| {
-                if let (Some(name), Ok(())) = (&deleted.name, &deleted.result) {
-                    access.audit_change(format_args!("deleted topic {name}"));
-                }
-                answer(deleted)
-            };
-            shard.map(results, finish).await
+            shard.map(results, answer).await
         }
         Reply::Metadata(Err(error)) => {
             let error = translate::metadata(&error);

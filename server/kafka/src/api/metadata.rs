@@ -141,10 +141,7 @@ async fn create(call: &Call, names: Vec<Arc<str>>) -> BTreeMap<Arc<str>, ErrorCo
     if let Reply::Metadata(Ok(Outcome::Topics(results))) = call.change_metadata(command).await {
         for result in results {
             broker.shard.yield_if_needed().await;
-            let Err(refusal) = result.result else {
-                call.access().audit_change(format_args!("created topic {}", result.name));
-                continue;
-            };
+            let Err(refusal) = result.result else { continue };
             let error = translate::create(&refusal);
             // Another request has created it meanwhile.
             if error.code != ErrorCode::TopicAlreadyExists {

@@ -39,13 +39,7 @@ impl Handler for UpdateFeaturesRequest {
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let error = update(&call, &self).await.err();
-        let (access, is_applied) = (call.access(), !self.validate_only);
-        let done = |FeatureUpdateKey { feature, max_version_level: level, .. }| {
-            if is_applied {
-                access.audit_change(format_args!("set feature {feature} to level {level}"));
-            }
-            UpdatableFeatureResult { feature, ..Default::default() }
-        };
+        let done = |FeatureUpdateKey { feature, .. }| UpdatableFeatureResult { feature, ..Default::default() };
         let results = match error {
             None => call.broker.shard.map(self.feature_updates, done).await,
             Some(_) => Vec::new(),

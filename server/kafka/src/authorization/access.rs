@@ -200,7 +200,7 @@ impl Access {
         self.is_enforced() || !self.principal.is_anonymous()
     }
 
-    /// Writes an admin change to the audit log.
+    /// Writes an action to the audit log only, which is no entry for the list of changes.
     pub(crate) fn audit_change(&self, change: impl Display) {
         if self.is_audited() {
             audit::changed(&self.source(), &change);

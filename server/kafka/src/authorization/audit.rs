@@ -11,6 +11,7 @@ use std::sync::{LazyLock, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use corelog_core::acl::{CLUSTER, Decision, Operation, ResourceType};
+use corelog_core::metadata::changes::{Author, Change, Field};
 use corelog_metrics::audit::{DENIALS, SUPPRESSED};
 use corelog_security::principal::Principal;
 use corelog_wire::api::ApiKey;
@@ -112,18 +113,37 @@ pub(crate) fn audit_denial((principal, address): (&Principal, IpAddr), api: ApiK
     denied(&Source { principal, address, api: api.name() }, None, &why);
 }
 
-/// Logs an admin change.
+/// Logs an admin's action that is not in the list of changes.
 pub(super) fn changed(source: &Source, change: &dyn Display) {
-    let principal = source.principal;
+    log_change((source.principal, &source.address, source.api), change, &[]);
+}
+
+/// Logs a change of that list.
+pub(super) fn recorded(author: &Author, change: &Change) {
+    log_change((&author.principal, &author.host, &author.api), &change.summary, &change.fields);
+}
+
+fn log_change(
+    (principal, host, api): (&str, &dyn Display, &str),
+    change: &dyn Display,
+    fields: &[Field],
+) {
     let Some(suppressed) = CHANGE_LIMIT.admit(principal, Instant::now()) else { return };
-    let change = change.to_string();
+    let (change, mut values) = (change.to_string(), String::new());
+    for field in fields {
+        if values.len() >= CHANGE_BYTES {
+            break;
+        }
+        values += &format!("{}{field}", if values.is_empty() { "" } else { "; " });
+    }
     tracing::info!(
         target: "corelog_audit",
         principal = cut(principal, NAME_BYTES),
-        host = %source.address,
-        api = %source.api,
+        host = %host,
+        api = %api,
         change = cut(&change, CHANGE_BYTES),
         suppressed,
+        values = (!fields.is_empty()).then(|| cut(&values, CHANGE_BYTES)),
         "audit: changed"
     );
 }

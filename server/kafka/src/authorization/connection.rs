@@ -51,11 +51,9 @@ impl Call {
     }
 
     /// To be called before an admin change is submitted. The change takes effect even if the client
-    /// hangs up, so the handler must then still reach its line of the audit log.
+    /// hangs up, so the handler must then still record it.
     pub(crate) fn begin_change(&self) {
-        if self.access().is_audited() {
-            self.client.liveness.finish_request();
-        }
+        self.client.liveness.finish_request();
     }
 
     /// Whether the broker has an authorizer.

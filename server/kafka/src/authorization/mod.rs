@@ -5,6 +5,7 @@ mod access;
 mod admin;
 mod audit;
 mod connection;
+mod recording;
 mod services;
 mod table;
 #[cfg(test)]
@@ -20,6 +21,7 @@ pub(crate) use access::Access;
 pub use audit::audit_http_denial;
 pub(crate) use audit::{NOT_LOADED, audit_denial};
 pub(crate) use connection::is_broker;
+pub use recording::record_service_changes;
 pub use services::{audit_service_change, audit_service_denial};
 
 /// The parts of the check of a whole request that depend on its API.

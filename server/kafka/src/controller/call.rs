@@ -8,9 +8,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use corelog_config::broker::Config;
 use corelog_core::id::{Instant, Timestamp};
-use corelog_core::metadata::Image;
+use corelog_core::metadata::changes::{Change, REQUEST_BYTES, paginate};
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::BrokerId;
+use corelog_core::metadata::tiering::TieringCommand;
+use corelog_core::metadata::{Command, Image};
 use corelog_core::mirror::CLIENT_ID;
 use corelog_core::quorum::io::ConnectionId;
 use corelog_core::quorum::request::{ControllerStatus, Refused, Request, Response};
@@ -159,21 +161,45 @@ impl ControllerCall {
     }
 
     /// Asks the controller. An admin change takes effect even if the peer closes the connection, so
-    /// the handler must then still reach its line of the audit log.
+    /// the handler must then still reach its lines of the audit log.
     pub(super) async fn ask(&self, request: Request) -> Result<Response, ApiError> {
-        use Request::{Admin, ChangeVoters, ElectLeaders, Reassign, Unregister};
         if self.hang_up.is_closed.load(Ordering::Relaxed) {
             return Err(ErrorCode::RequestTimedOut.into());
         }
-        if matches!(
-            request,
-            Admin(_) | ElectLeaders(..) | Reassign(_) | Unregister(_) | ChangeVoters(..)
-        ) && self.access().is_audited()
+        let access = request.is_admin_change().then(|| self.access());
+        if access.as_ref().is_some_and(Access::is_audited)
+            || matches!(request, Request::ChangeVoters(..))
         {
             self.hang_up.must_finish.store(true, Ordering::Relaxed);
         }
-        let response = self.quorum.call(self.connection, request).await;
-        response.map_err(|refused| translate::controller::refused(&refused))
+        let signature = access.as_ref().map(|access| access.signature(&self.client_id));
+        let response = self.quorum.call(self.connection, request.by(signature.clone())).await;
+        match (response, access.zip(signature)) {
+            (Ok(Response::By(response, changes)), Some((access, signature))) => {
+                for change in changes {
+                    access.log_change(&signature.author, &change);
+                    futures_lite::future::yield_now().await;
+                }
+                Ok(*response)
+            }
+            (response, _) => response.map_err(|refused| translate::controller::refused(&refused)),
+        }
+    }
+
+    /// Writes changes that are no metadata to the audit log, and to the list of changes if this is
+    /// the active controller.
+    pub(super) async fn record_changes(&self, changes: Vec<Change>) {
+        if changes.is_empty() {
+            return;
+        }
+        let access = self.access();
+        let author = access.author(&self.client_id);
+        for change in &changes {
+            access.log_change(&author, change);
+        }
+        let pages = paginate(&author, self.quorum.wall(), &changes, REQUEST_BYTES);
+        let command = Command::Tiering(TieringCommand::RecordChanges(pages));
+        _ = self.quorum.call(self.connection, Request::Admin(command)).await;
     }
 
     /// The active controller's metadata.

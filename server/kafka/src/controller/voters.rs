@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use corelog_core::metadata::changes::{Action, Change, Kind};
 use corelog_core::metadata::image::Address;
 use corelog_core::metadata::record::{BrokerId, DirectoryId};
 use corelog_core::quorum::request::{Request, Response, VoterChange};
@@ -36,7 +37,7 @@ impl ControllerHandler for AddRaftVoterRequest {
         let timeout_ms = self.timeout_ms.clamp(*ADD_TIMEOUT_MS.start(), *ADD_TIMEOUT_MS.end());
         let addition = VoterChange::Add(Voter { id, endpoints });
         change(call, addition, timeout_ms.cast_unsigned().into()).await?;
-        call.access().audit_change(format_args!("added voter {}", self.voter_id));
+        record(call, Action::Created, "added", self.voter_id).await;
         Ok(AddRaftVoterResponse::default())
     }
 
@@ -79,7 +80,7 @@ impl ControllerHandler for RemoveRaftVoterRequest {
             return Err(ApiError::new(ErrorCode::InvalidRequest, why));
         }
         change(call, VoterChange::Remove(id), REMOVE_TIMEOUT_MS).await?;
-        call.access().audit_change(format_args!("removed voter {}", self.voter_id));
+        record(call, Action::Deleted, "removed", self.voter_id).await;
         Ok(RemoveRaftVoterResponse::default())
     }
 
@@ -87,6 +88,11 @@ impl ControllerHandler for RemoveRaftVoterRequest {
         let (error_code, error_message) = fields(error);
         RemoveRaftVoterResponse { error_code, error_message, throttle_time_ms: 0 }
     }
+}
+
+async fn record(call: &ControllerCall, action: Action, verb: &str, id: i32) {
+    let change = Change::new(Kind::Node, action, id, format!("{verb} voter {id}"));
+    call.record_changes(vec![change]).await;
 }
 
 fn voter_id(node: i32, directory: Uuid) -> Result<VoterId, ApiError> {

@@ -34,14 +34,6 @@ pub(crate) fn parse(parts: &[EntityData]) -> Result<QuotaEntity, ApiError> {
     parts.iter().map(checked).collect()
 }
 
-/// An entity for the log, such as `user=alice client-id=<default>`.
-pub(crate) fn text(parts: &[EntityData]) -> String {
-    let part = |part: &EntityData| {
-        format!("{}={}", part.entity_type, part.entity_name.as_deref().unwrap_or("<default>"))
-    };
-    parts.iter().map(part).collect::<Vec<_>>().join(" ")
-}
-
 /// Checks that these types go together. An unknown one gets this code.
 pub(crate) fn check_types<'a>(
     types: impl Iterator<Item = &'a str>,

@@ -81,6 +81,7 @@ async fn alter(
         *counts.entry((resource.resource_type, resource.resource_name.clone())).or_default() += 1;
     }
     let (access, mut results) = (call.access(), Vec::with_capacity(resources.len()));
+    let mut changed = Vec::new();
     for resource in &resources {
         yield_now().await;
         let is_twice = counts[&(resource.resource_type, resource.resource_name.clone())] > 1;
@@ -88,13 +89,13 @@ async fn alter(
         let result = match allowed.and_then(|()| broker_id(resource)) {
             Ok(id) => {
                 let id = id.map_or(call.config.node_id, |id| id.0);
-                config_changes::local_result(call, id, resource, is_twice, mode)
+                config_changes::local_result(call, id, resource, is_twice, (mode, &mut changed))
             }
             Err(error) => Some(Err(error)),
         };
-        audit(&access, resource, mode, &result);
         results.push(result);
     }
+    call.record_changes(changed).await;
     while results.contains(&None) {
         attempt(call, &resources, mode, &mut results).await?;
     }
@@ -102,13 +103,6 @@ async fn alter(
         response(one.resource_type, one.resource_name, result.err())
     };
     Ok(resources.into_iter().zip(results.into_iter().flatten()).map(respond).collect())
-}
-
-/// A change is logged at once, since a later step can fail the whole request.
-fn audit(access: &Access, resource: &ResourceChanges, mode: Mode, result: &Decided) {
-    if *result == Some(Ok(())) && mode == Mode::Apply {
-        access.audit_change(resource);
-    }
 }
 
 /// As in Kafka, the loggers of a controller need CLUSTER_ACTION.
@@ -167,10 +161,8 @@ async fn attempt(
         Outcome::Altered(altered) => altered,
         other => unreachable!("AlterConfigs has the outcome {other:?}"),
     };
-    let access = call.access();
     for (place, altered) in places.into_iter().zip(altered) {
         results[place] = config_changes::result_of(altered);
-        audit(&access, &resources[place], mode, &results[place]);
     }
     Ok(())
 }

@@ -24,7 +24,6 @@ use crate::api::update_features::feature_update;
 use crate::controller::admin::{decide, mode, yield_now};
 use crate::controller::call::{ControllerCall, ControllerHandler};
 use crate::forwarding::refusals::Refuse;
-use crate::quotas::entity;
 use crate::translate::{self, ApiError};
 
 impl ControllerHandler for AlterClientQuotasRequest {
@@ -41,13 +40,8 @@ impl ControllerHandler for AlterClientQuotasRequest {
             Outcome::Altered(results) => results.into_iter(),
             other => unreachable!("AlterQuotas has the outcome {other:?}"),
         };
-        let access = call.access();
         let entries = self.entries.iter().zip(errors).map(|(entry, error)| {
             let error = error.or_else(|| decided.next()?.err().as_ref().map(translate::alter));
-            if error.is_none() && !self.validate_only {
-                let entity = entity::text(&entry.entity);
-                access.audit_change(format_args!("altered quotas of {entity}"));
-            }
             let (error_code, error_message) = ApiError::fields(error);
             EntryResult { error_code, error_message, entity: entry.entity.clone() }
         });
@@ -71,11 +65,6 @@ impl ControllerHandler for UpdateFeaturesRequest {
             Outcome::Features(result) => result.map_err(|refusal| translate::feature(&refusal))?,
             other => unreachable!("UpdateFeatures has the outcome {other:?}"),
         }
-        let access = call.access();
-        for key in self.feature_updates.iter().filter(|_| !self.validate_only) {
-            let (feature, level) = (&key.feature, key.max_version_level);
-            access.audit_change(format_args!("set feature {feature} to level {level}"));
-        }
         let results = self.feature_updates.iter().map(|key| UpdatableFeatureResult {
             feature: key.feature.clone(),
             ..Default::default()
@@ -91,7 +80,6 @@ impl ControllerHandler for UpdateFeaturesRequest {
 impl ControllerHandler for UnregisterBrokerRequest {
     async fn answer(&self, call: &ControllerCall) -> Result<UnregisterBrokerResponse, ApiError> {
         call.ask(Request::Unregister(BrokerId(self.broker_id))).await?;
-        call.access().audit_change(format_args!("unregistered broker {}", self.broker_id));
         Ok(UnregisterBrokerResponse::default())
     }
 
@@ -106,7 +94,6 @@ impl ControllerHandler for UnregisterControllerRequest {
         call: &ControllerCall,
     ) -> Result<UnregisterControllerResponse, ApiError> {
         call.ask(Request::UnregisterController(BrokerId(self.controller_id))).await?;
-        call.access().audit_change(format_args!("unregistered controller {}", self.controller_id));
         Ok(UnregisterControllerResponse::default())
     }
 

@@ -42,8 +42,6 @@ impl ControllerHandler for ElectLeadersRequest {
             Response::ElectLeaders(results) => results,
             other => unreachable!("ElectLeaders has the response {other:?}"),
         };
-        let changed = results.iter().filter(|(_, result)| result.is_ok()).count();
-        audit(call, "elected the leaders of", changed);
         let Some(topics) = &self.topic_partitions else { return Ok(all_elected(&image, results)) };
         let mut errors = Errors::new(results.into_iter().map(|(_, result)| result).collect());
         let mut response = ElectLeadersResponse::default();
@@ -112,7 +110,6 @@ impl ControllerHandler for AlterPartitionReassignmentsRequest {
                 {
                     call.log_limit(Limit::ReplicaMemory, &full.message);
                 }
-                audit(call, "changed the reassignments of", results.iter().flatten().count());
                 Errors::new(results)
             }
             other => unreachable!("a reassignment has the response {other:?}"),
@@ -186,13 +183,6 @@ fn ongoing(topic: &Topic, indexes: impl Iterator<Item = i32>) -> Option<OngoingT
     let partitions: Vec<_> = partitions.collect();
     (!partitions.is_empty())
         .then(|| OngoingTopicReassignment { name: Str::from(&*topic.name), partitions })
-}
-
-/// One line for a request, which may have half a million partitions.
-fn audit(call: &ControllerCall, change: &str, partitions: usize) {
-    if partitions > 0 {
-        call.access().audit_change(format_args!("{change} {partitions} partitions"));
-    }
 }
 
 fn find(image: &Image, topic: &str, index: i32) -> Option<TopicPartition> {

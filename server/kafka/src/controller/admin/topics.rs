@@ -53,9 +53,6 @@ impl ControllerHandler for CreateTopicsRequest {
         let mut describer = create_topics::describer(&config);
         for result in results {
             yield_now().await;
-            if result.result.is_ok() && !self.validate_only {
-                access.audit_change(create_topics::audit_line(&result));
-            }
             let mut topic = create_topics::answer(&mut describer, Ok(result));
             access.hide_configs(&mut topic);
             topics.push(topic);
@@ -108,7 +105,6 @@ impl ControllerHandler for CreatePartitionsRequest {
         for ((name, cost), result) in admitted.into_iter().zip(grown) {
             if result.is_ok() && !self.validate_only {
                 added += u64::from(cost);
-                access.audit_change(format_args!("added {cost} partitions to topic {name}"));
             }
             let error = result.err().as_ref().map(translate::grow);
             results.push(create_partitions::result(name, error));
@@ -143,8 +139,6 @@ impl ControllerHandler for DeleteTopicsRequest {
                     for result in results {
                         if let (Some(id), Ok(())) = (result.id, &result.result) {
                             deleted += u64::from(partitions(&image, &TopicRef::ById(id)));
-                            let name = result.name.as_deref().unwrap_or_default();
-                            access.audit_change(format_args!("deleted topic {name}"));
                         }
                         responses.push(delete_topics::answer(result));
                     }

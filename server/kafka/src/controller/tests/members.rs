@@ -48,7 +48,11 @@ fn a_change_of_voters_has_the_controllers_result() {
             Request::ChangeVoters(VoterChange::Add(voter(3)), 30_000),
             Request::ChangeVoters(VoterChange::Remove(voter(3).id), 20_000),
         ];
-        assert_eq!(front.received(), changes.map(|one| format!("{one:?}")));
+        let (listed, asked): (Vec<_>, Vec<_>) =
+            front.received().into_iter().partition(|one| one.contains("RecordChanges"));
+        assert_eq!(asked, changes.map(|one| format!("{one:?}")));
+        let has = |words| listed.iter().any(|one| one.contains(words));
+        assert_eq!([has("added voter 3"), has("removed voter 3")], [expected == ErrorCode::None; 2]);
     }
 }
 
@@ -80,7 +84,8 @@ fn an_invalid_voter_is_refused() {
     ] {
         assert_eq!(front.call(0, &request).error_code, expected);
     }
-    assert_eq!(front.received().len(), 1);
+    // The one valid change, and its entry for the list of changes.
+    assert_eq!(front.received().len(), 2);
 }
 
 #[test]

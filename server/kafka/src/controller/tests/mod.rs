@@ -50,6 +50,7 @@ impl Quorum for FakeQuorum {
             status.leader.voter.take_if(|_| self.now() < *self.election_end.lock().unwrap());
             return Box::pin(ready(Ok(Response::Status(Box::new(status)))));
         }
+        let (request, _) = request.split();
         let response = (self.decide)(&request);
         self.requests.lock().unwrap().push(request);
         Box::pin(async {

@@ -113,7 +113,7 @@ struct FakeQuorum(Mutex<State>);
 
 impl Quorum for FakeQuorum {
     fn call(&self, _: ConnectionId, request: Request) -> Pending {
-        Box::pin(std::future::ready(self.0.lock().unwrap().respond(request)))
+        Box::pin(std::future::ready(self.0.lock().unwrap().respond(request.split().0)))
     }
 
     fn disconnected(&self, _: ConnectionId) {
