@@ -1,8 +1,8 @@
 //! The rows of the settings table, by subject.
 
 pub(crate) mod autopilot_settings;
-pub(crate) mod change_settings;
 pub(crate) mod broker_settings;
+pub(crate) mod change_settings;
 pub(crate) mod cluster_settings;
 pub(crate) mod core_settings;
 pub(crate) mod group_settings;

@@ -194,17 +194,15 @@ impl Change for DeleteAclsRequest {
     fn response(&self, _: &Context, outcome: SecurityOutcome) -> DeleteAclsResponse {
         let SecurityOutcome::AclsDeleted(decided) = outcome else { unreachable!("{outcome:?}") };
         let mut decided = decided.into_iter();
-        let deleted = |acl: Acl| {
-            DeleteAclsMatchingAcl {
-                resource_type: acl.resource_type.code(),
-                resource_name: acl.resource_name.into(),
-                pattern_type: acl.pattern_type.code(),
-                principal: acl.principal.into(),
-                host: acl.host.into(),
-                operation: acl.operation.code(),
-                permission_type: acl.permission.code(),
-                ..Default::default()
-            }
+        let deleted = |acl: Acl| DeleteAclsMatchingAcl {
+            resource_type: acl.resource_type.code(),
+            resource_name: acl.resource_name.into(),
+            pattern_type: acl.pattern_type.code(),
+            principal: acl.principal.into(),
+            host: acl.host.into(),
+            operation: acl.operation.code(),
+            permission_type: acl.permission.code(),
+            ..Default::default()
         };
         let results = self.filters.iter().map(|sent| {
             let error = filter(sent).err();

@@ -39,7 +39,10 @@ impl Handler for UpdateFeaturesRequest {
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let error = update(&call, &self).await.err();
-        let done = |FeatureUpdateKey { feature, .. }| UpdatableFeatureResult { feature, ..Default::default() };
+        let done = |FeatureUpdateKey { feature, .. }| UpdatableFeatureResult {
+            feature,
+            ..Default::default()
+        };
         let results = match error {
             None => call.broker.shard.map(self.feature_updates, done).await,
             Some(_) => Vec::new(),

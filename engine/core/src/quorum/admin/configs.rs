@@ -59,7 +59,8 @@ fn check(draft: &Draft<'_>, Alteration { of, from, to }: &Alteration) -> Result<
     }
     for name in autopilot::CONFIGS.into_iter().chain(changes::CONFIGS) {
         let value = new_value(name);
-        let fault = if changes::CONFIGS.contains(&name) { changes::fault } else { autopilot::fault };
+        let fault =
+            if changes::CONFIGS.contains(&name) { changes::fault } else { autopilot::fault };
         let per_broker =
             value.and(*broker).map(|_| "cannot be set per broker; set it cluster-wide");
         if let Some(why) = per_broker.or_else(|| fault(name, value?)) {

@@ -23,7 +23,9 @@ use crate::id::Timestamp;
 use crate::metadata::batch::RECORD_OVERHEAD;
 use crate::metadata::command::{MAX_RECORDS, Mode};
 use crate::metadata::security::{CredentialChange, SecurityCommand, SecurityRefusal};
-use crate::metadata::{Command, Outcome, Record, Refusal, changes, create, delete, grow, quotas, security};
+use crate::metadata::{
+    Command, Outcome, Record, Refusal, changes, create, delete, grow, quotas, security,
+};
 use crate::quorum::draft::Draft;
 
 pub(crate) use configs::adopt_min_isr;

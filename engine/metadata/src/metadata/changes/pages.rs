@@ -33,7 +33,8 @@ pub fn paginate(author: &Author, time: Timestamp, changes: &[Change], most: u64)
     }
     let (mut pages, mut bytes) = (Vec::<Page>::new(), 0);
     let mut add = |kind, entry: String| {
-        let has_room = |last: &Page| last.kind == kind && last.text.len() + entry.len() <= MAX_STRING;
+        let has_room =
+            |last: &Page| last.kind == kind && last.text.len() + entry.len() <= MAX_STRING;
         if let Some(last) = pages.last_mut().filter(|last| has_room(last)) {
             last.text.push_str(&entry);
             return entry.len() as u64;
@@ -104,8 +105,11 @@ pub(super) fn read(stored: &StoredPage) -> Vec<Entry> {
     let mut words = Words(&page.text);
     let Some(author) = words.author().map(Arc::new) else { return Vec::new() };
     let changes = std::iter::from_fn(|| words.change(page));
-    let entry = |(change, place)| {
-        Entry { id: first.saturating_add(place), time: page.time, author: author.clone(), change }
+    let entry = |(change, place)| Entry {
+        id: first.saturating_add(place),
+        time: page.time,
+        author: author.clone(),
+        change,
     };
     changes.zip(0..IDS_PER_PAGE).map(entry).collect()
 }

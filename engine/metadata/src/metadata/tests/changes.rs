@@ -112,8 +112,15 @@ fn command(image: &Image, word: &str) -> Command {
             let topic =
                 NewTopic { name, id, partitions: 2, replication_factor: 1, assignments, configs };
             let mode = if verb == "create" { mode } else { Mode::ValidateOnly };
-            let (topics, defaults) = (vec![topic], Defaults { partitions: 1, replication_factor: None });
-            Command::CreateTopics(CreateTopics { topics, mode, defaults, clamp: Clamp::Off, limits })
+            let (topics, defaults) =
+                (vec![topic], Defaults { partitions: 1, replication_factor: None });
+            Command::CreateTopics(CreateTopics {
+                topics,
+                mode,
+                defaults,
+                clamp: Clamp::Off,
+                limits,
+            })
         }
         "grow" => {
             let topics = vec![Growth { name: "t".into(), partitions: 5, assignments: None }];
@@ -200,11 +207,16 @@ fn acls_and_tokens_are_listed_with_their_values() {
         operation: Operation::Read,
         permission: Permission::Allow,
     };
-    let removal = Record::of_type("remove_access_control_entry", vec![("id", Value::Uuid([1; 16]))]);
-    let token = |ms| DelegationToken { id: "k".into(), expiry: Timestamp(ms), ..Default::default() };
+    let removal =
+        Record::of_type("remove_access_control_entry", vec![("id", Value::Uuid([1; 16]))]);
+    let token =
+        |ms| DelegationToken { id: "k".into(), expiry: Timestamp(ms), ..Default::default() };
     let mut node = Node::new();
     for (record, expected) in [
-        (acl_record([1; 16], &acl), ["acl created [t] created the ACL", "principal: (none) -> User:b"]),
+        (
+            acl_record([1; 16], &acl),
+            ["acl created [t] created the ACL", "principal: (none) -> User:b"],
+        ),
         (removal, ["acl deleted [t] deleted the ACL", "host: * -> (none)"]),
         (token(5).record(), ["token created [k] created the", "expiry.timestamp.ms: (none) -> 5"]),
         (token(9).record(), ["token altered [k] set the expiry", "expiry.timestamp.ms: 5 -> 9"]),
@@ -227,7 +239,9 @@ fn a_large_change_is_split_and_a_repeated_one_is_listed_once() {
     let entries = node.list();
     let fields = entries.iter().rev().flat_map(|entry| entry.change.fields.clone());
     assert!(entries.len() > 5 && Vec::from_iter(fields) == change.fields);
-    assert!(change.fields[0].new.as_ref().is_some_and(|it| it.len() <= 1024 && it.ends_with("é...")));
+    assert!(
+        change.fields[0].new.as_ref().is_some_and(|it| it.len() <= 1024 && it.ends_with("é..."))
+    );
 }
 
 #[test]
@@ -241,7 +255,10 @@ fn a_request_keeps_ten_thousand_topics_and_counts_what_is_beyond_its_limit() {
         assert_eq!(node.record(&Vec::from_iter((0..count).map(topic))).len() as u128, count);
         let all = Vec::from_iter(changes::list(node.image(), node.now, u64::MAX));
         let rest = format!("made {} more changes, too many to keep", count + 1 - all.len() as u128);
-        assert_eq!((all.len() as u128 == count, all[0].change.summary != rest), (is_whole, is_whole));
+        assert_eq!(
+            (all.len() as u128 == count, all[0].change.summary != rest),
+            (is_whole, is_whole)
+        );
         assert!(node.image().change_pages().bytes() < REQUEST_BYTES + 1_000);
     }
 }

@@ -52,7 +52,10 @@ fn a_change_of_voters_has_the_controllers_result() {
             front.received().into_iter().partition(|one| one.contains("RecordChanges"));
         assert_eq!(asked, changes.map(|one| format!("{one:?}")));
         let has = |words| listed.iter().any(|one| one.contains(words));
-        assert_eq!([has("added voter 3"), has("removed voter 3")], [expected == ErrorCode::None; 2]);
+        assert_eq!(
+            [has("added voter 3"), has("removed voter 3")],
+            [expected == ErrorCode::None; 2]
+        );
     }
 }
 

@@ -98,7 +98,9 @@ impl Leadership {
             }
             Request::AlterPartition(id, epoch, changes) => self.alter_isrs(id, epoch, &changes, cx),
             Request::Admin(command) => self.admin(author, &command, &[], cx),
-            Request::AdminWithFeatures(command, reports) => self.admin(author, &command, &reports, cx),
+            Request::AdminWithFeatures(command, reports) => {
+                self.admin(author, &command, &reports, cx)
+            }
             Request::Image => Ok(Response::Image(self.pipeline.image().clone())),
             request => {
                 let now = cx.now.wall;

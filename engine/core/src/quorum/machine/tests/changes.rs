@@ -32,7 +32,10 @@ fn an_operators_requests_are_listed_with_their_values() {
     rig.admin(create_topic(2, &[&[1, 2]]));
     let elect = || signed(Request::ElectLeaders(Election::Preferred, None));
     for (request, expected) in [
-        (reassign(&[(2, Some(&[1, 3]))]), "reassigned partitions of topic t2; partition 0: 1,2 -> 1,3"),
+        (
+            reassign(&[(2, Some(&[1, 3]))]),
+            "reassigned partitions of topic t2; partition 0: 1,2 -> 1,3",
+        ),
         (signed(Request::ThrottleMoves(Some(9))), "set the throttle of moves; rate: (none) -> 9"),
         (reassign(&[(2, None)]), "reassigned partitions of topic t2; partition 0: 1,3 -> 1,2"),
         (reassign(&[(1, Some(&[3, 2, 1]))]), "of topic t1; partition 0: 1,2,3 -> 3,2,1"),
