@@ -191,7 +191,10 @@ impl Node {
         );
         let ended = run(self, settings, (services.attach(service), services));
         match ended {
-            Ok(()) | Err(RunError::Stopped) => Ok(()),
+            Ok(()) | Err(RunError::Stopped) => {
+                monitor.usage.close();
+                Ok(())
+            }
             Err(error) => Err(remedy::of_run(&error, config.cluster.is_some())),
         }
     }
@@ -231,6 +234,7 @@ fn run(
 ) -> Result<(), RunError> {
     let (seen, stopping) = (settings.clone(), stop.clone());
     let ready = |ready: &Ready| {
+        monitor.usage.open(&ready.identity);
         monitor.set_ready(ready);
         match remedy::of_fallback(&ready.io) {
             Some(fallback) => tracing::warn!("{fallback}"),

@@ -77,6 +77,7 @@ mod topic_creation;
 mod topics;
 mod transactions;
 mod translate;
+mod usage;
 mod verification;
 
 use std::sync::Arc;

@@ -32,10 +32,12 @@ use super::activity::Activity;
 use super::clients::{ClientKey, Filter, Page};
 use super::histogram::Histogram;
 use super::mirrors::{MirrorSurvey, Mirrors};
+use super::pace::Paces;
 use super::report::{Check, Problem};
 use super::shares::GroupTotals;
 use super::telemetry::Telemetry;
 use super::traffic::Counts;
+use super::usage;
 pub use certificates::Certificates;
 pub use findings::{FindingSource, ShardFindings};
 pub use ping::Pings;
@@ -154,6 +156,8 @@ pub struct Monitor {
     pub telemetry: Arc<Telemetry>,
     pub activity: Activity,
     pub outbox: crate::outbox::Outbox,
+    pub usage: usage::Usage,
+    pub paces: Paces,
     /// Set if the broker has an object store.
     pub restore: OnceLock<RestoreOrders>,
     registered: Mutex<BTreeMap<ShardId, mpsc::Sender<Question>>>,
@@ -174,6 +178,8 @@ impl Monitor {
             telemetry: Arc::default(),
             activity: Activity::default(),
             outbox: Default::default(),
+            usage: usage::Usage::default(),
+            paces: Paces::default(),
             restore: OnceLock::new(),
             registered: Mutex::default(),
             shards: OnceLock::new(),

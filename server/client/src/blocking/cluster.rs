@@ -147,6 +147,11 @@ impl<E: Fault> Cluster<E> {
         Ok(self.addresses.keys().copied().collect())
     }
 
+    /// `HOST:PORT` by number, of the brokers that metadata have named.
+    pub fn addresses(&self) -> &BTreeMap<i32, String> {
+        &self.addresses
+    }
+
     /// Asks for the brokers, unless they are known.
     pub(super) fn discover(&mut self) -> Result<(), ClientError> {
         if self.addresses.is_empty() {

@@ -37,6 +37,22 @@ impl<E: Fault> Cluster<E> {
         total: i32,
         waits: bool,
     ) -> Result<Fetched<E>, E> {
+        self.fetch_as(topic, starts, (most, total), waits, false)
+    }
+
+    /// A [`fetch`](Self::fetch) that waits, and that Corelog does not count as a use of the topic.
+    pub fn probe(&mut self, topic: &Topic, starts: Vec<Start>, most: i32) -> Result<Fetched<E>, E> {
+        self.fetch_as(topic, starts, (most, i32::MAX), true, true)
+    }
+
+    fn fetch_as(
+        &mut self,
+        topic: &Topic,
+        starts: Vec<Start>,
+        (most, total): (i32, i32),
+        waits: bool,
+        is_probe: bool,
+    ) -> Result<Fetched<E>, E> {
         let mut failures: Vec<Failure> = Vec::new();
         let mut leaders: BTreeMap<i32, Vec<Start>> = BTreeMap::new();
         for start in starts {
@@ -57,6 +73,7 @@ impl<E: Fault> Cluster<E> {
                     max_wait_ms,
                     max_bytes,
                     isolation_level,
+                    is_probe,
                     ..request(topic, &starts, most, has_epochs)
                 })
             });
@@ -95,8 +112,11 @@ pub fn committed_at(
     offset: i64,
 ) -> Result<PartitionData, Failure> {
     let request = request(topic, &[Start { partition, offset, last_epoch: None }], 4 << 20, false);
-    let response =
-        broker.call(&FetchRequest { isolation_level: ReadCommitted as i8, ..request })?;
+    let response = broker.call(&FetchRequest {
+        isolation_level: ReadCommitted as i8,
+        is_probe: true,
+        ..request
+    })?;
     let what = || format!("fetch from `{}`", topic.name);
     check(response.error_code, None, what)?;
     let data = response.responses.into_iter().flat_map(|topic| topic.partitions).next();

@@ -32,7 +32,7 @@ use crate::cost::{Cost, ExtraMemory};
 use crate::share::queues;
 use crate::{
     activity, autopilot, client_list, findings, mirror_query, restore, tiering_commands, topics,
-    verification,
+    usage, verification,
 };
 
 /// Memory for a partition: in the response, twice if it moves, and to the engine and back.
@@ -78,12 +78,18 @@ impl Handler for DescribeLogDirsRequest {
         },
     };
 
-    /// A request for queues alone needs no right on the cluster.
+    /// A request for queues, usage or a pace alone needs no right on the cluster.
     async fn handle(mut self, mut call: Call) -> Result<Answer, Close> {
         let wants_logs = self.topics.as_ref().is_none_or(|topics| !topics.is_empty());
         if let Some(query) = self.queues.take_if(|_| !wants_logs) {
             let queues = Some(queues::report(&mut call, query).await);
             return call.respond(DescribeLogDirsResponse { queues, ..Default::default() }).await;
+        }
+        if let Some(query) = self.usage.take_if(|_| !wants_logs) {
+            return Box::pin(usage::of_topics(call, query)).await;
+        }
+        if let Some(query) = self.pace.take_if(|_| !wants_logs) {
+            return Box::pin(usage::of_group(call, query)).await;
         }
         if let Some(command) = self.tiering.take_if(|_| !wants_logs) {
             return Box::pin(tiering_commands::answer(call, command)).await;

@@ -10,6 +10,7 @@ use corelog_core::io::request::{Fetch, FetchPart, Fetched, Reader};
 use corelog_core::log::{EpochEnd, Isolation, Piece, ReadError};
 use corelog_core::metadata::{Image, Topic};
 use corelog_drive::{Answer, Close};
+use corelog_metrics::usage::Use;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::fetch::{
     AbortedTransaction, EpochEndOffset, FetchRequest, FetchResponse, FetchTopic,
@@ -211,6 +212,9 @@ async fn draft(
             Some(false) => Err(ErrorCode::TopicAuthorizationFailed),
             None => call.authorized(Operation::Read, found, &wanted.topic),
         };
+        if let (Ok(topic), None, false) = (topic, is_broker, request.is_probe) {
+            call.meter.uses(topic.id, Use::Read);
+        }
         draft.is_urgent |= topic == Err(ErrorCode::InconsistentTopicId);
         let mut partitions = Vec::with_capacity(wanted.partitions.len());
         for partition in &wanted.partitions {

@@ -14,6 +14,7 @@ use corelog_core::io::request::{
 use corelog_core::log::Isolation;
 use corelog_core::record::{Compression, Invalid, Rules, Sequence, TimestampType};
 use corelog_drive::{Answer, Charge, Close, Response};
+use corelog_metrics::usage::Use;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::produce::{
     PartitionProduceData, PartitionProduceResponse, ProduceRequest, ProduceResponse,
@@ -190,6 +191,7 @@ async fn draft(
                     draft.copied += copied_bytes(&append.batch, partition.records.as_deref());
                     call.client.count_traffic(&call.broker.shard, append.partition, bytes);
                     let batch = Batch::of(&append);
+                    call.meter.uses(batch.topic, Use::Write);
                     let sequence = append.header.producer().map(|producer| producer.first);
                     let at = draft.response.responses.len();
                     draft.places.push((at, partitions.len(), batch, sequence));

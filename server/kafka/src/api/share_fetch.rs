@@ -9,6 +9,7 @@ use corelog_core::io::share::{Acquire, Acquired, AcquiredRange};
 use corelog_core::log::Piece;
 use corelog_core::metadata::Image;
 use corelog_drive::{Answer, Charge, Close};
+use corelog_metrics::usage::Use;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::share_fetch::{
     AcquiredRecords, ShareFetchPartitionResponse, ShareFetchRequest, ShareFetchResponse,
@@ -215,6 +216,7 @@ impl Draft {
             shard.yield_if_needed().await;
             match request::find(call, image, entry.key) {
                 Ok(partition) => {
+                    call.meter.uses(partition.topic, Use::Read);
                     readable.push(entry);
                     partitions.push(partition);
                 }

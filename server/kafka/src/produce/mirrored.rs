@@ -10,6 +10,7 @@ use corelog_core::io::mirrored::{CopiedBatches, InvalidCopy, split_copy};
 use corelog_core::io::precondition::Precondition;
 use corelog_core::io::request::{AppendError, Appended, MirrorRefusal, Request};
 use corelog_drive::Response;
+use corelog_metrics::usage::Use;
 use corelog_wire::messages::produce::{
     PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceResponse,
 };
@@ -164,6 +165,9 @@ fn fill(
         }
         invalid => translate::mirror::invalid(invalid),
     })?;
+    if copy.records > 0 {
+        call.meter.uses(part.partition.topic, Use::Write);
+    }
     for result in results {
         let appended = result.as_ref().map_err(|error| failure(call, error))?;
         answer.log_start_offset = appended.log_start.0;

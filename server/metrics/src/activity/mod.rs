@@ -88,10 +88,15 @@ pub fn signed(number: u64) -> i64 {
 }
 
 impl Activity {
+    /// Somebody looks, so the lag is surveyed more often for a while.
+    pub fn watch(&self) {
+        self.is_watched.store(true, Ordering::Relaxed);
+    }
+
     /// Notes the query, and returns the latest rates if the query includes them. The first
     /// measurement may take a second. Runs on any executor.
     pub async fn rates(&self, query: &ActivityQuery) -> Option<Arc<Measured>> {
-        self.is_watched.store(true, Ordering::Relaxed);
+        self.watch();
         if !query.include_rates || !self.has_recorder.load(Ordering::Relaxed) {
             return None;
         }

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use corelog_core::group::lost_end::current_epoch;
 use corelog_core::group::request::{
@@ -23,6 +23,7 @@ use super::logs::Logs;
 use super::unattended::Unattended;
 use crate::label::shortened;
 use crate::monitor::{GroupOffsets, Question, Shards};
+use crate::pace::{MOST_PAIRS, Position};
 use crate::report::{GroupLag, Problem};
 
 /// How long groups are asked. A scrape without some of them is better than one that times out.
@@ -88,6 +89,8 @@ pub struct Lag {
     /// Whether `records` lacks a partition of a group that has committed in others.
     pub(crate) is_partial: bool,
     pub(super) unattended: Unattended,
+    /// Only with [`Listed::Behind`].
+    pub(super) positions: Vec<Position>,
 }
 
 /// A group's position in a partition.
@@ -125,6 +128,7 @@ struct Survey<'a> {
     is_complete: bool,
     is_partial: bool,
     unattended: Unattended,
+    positions: Vec<Position>,
     has_check_failed: bool,
 }
 
@@ -157,6 +161,7 @@ pub(super) async fn survey(
         is_complete,
         is_partial: false,
         unattended: Vec::new(),
+        positions: Vec::new(),
         has_check_failed: false,
     };
     let in_time = timeout(PATIENCE, survey.add_all(offsets_topic)).await.ok().transpose()?;
@@ -171,6 +176,7 @@ pub(super) async fn survey(
         is_complete: survey.is_complete && in_time.is_some(),
         is_partial: survey.is_partial,
         unattended: survey.unattended,
+        positions: survey.positions,
     })
 }
 
@@ -392,6 +398,15 @@ impl Survey<'_> {
         Ok(answers)
     }
 
+    fn note_position(&mut self, of: &Listing, lags: &[PartitionLag]) {
+        if self.listed == Listed::Behind && self.positions.len() < MOST_PAIRS {
+            let pair = (of.group.0.clone(), lags[0].topic.clone());
+            let end =
+                |it: &PartitionLag| Some((it.partition, self.range(&it.partition)?.1, it.records));
+            self.positions.push(Position::new(pair, lags.iter().filter_map(end), Instant::now()));
+        }
+    }
+
     fn add(&mut self, of: &Listing, commits: Vec<Commit>) {
         let group: Arc<str> = shortened(of.group.as_str()).into();
         // Of a partition that is offline nobody knows how much is unread.
@@ -430,6 +445,7 @@ impl Survey<'_> {
             let committed = sum(|lag| lag.committed.0.unsigned_abs());
             let records = sum(|lag| lag.records);
             self.topics.add(records, TopicLag { group, topic, committed, records });
+            self.note_position(of, of_topic);
         }
         let records = lags.iter().map(|lag| lag.records).fold(0, u64::saturating_add);
         self.records = self.records.saturating_add(records);

@@ -102,7 +102,12 @@ impl Leaders {
             partitions: vec![part],
         };
         let isolation_level = i8::from(isolation == Isolation::ReadCommitted);
-        let request = FetchRequest { isolation_level, topics: vec![topic], ..Default::default() };
+        let request = FetchRequest {
+            isolation_level,
+            topics: vec![topic],
+            is_probe: true,
+            ..Default::default()
+        };
         let leader = self.leader(image, partition)?;
         let Ok(mut response) = self.client.call_at(&leader, &request).await else {
             self.failed.insert(leader.id);

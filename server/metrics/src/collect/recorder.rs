@@ -1,20 +1,22 @@
-//! Records a broker's [`Activity`], in three loops of different cost.
+//! Records a broker's [`Activity`], in four loops of different cost.
 //!
 //! | Loop | Asks for | When |
 //! |---|---|---|
 //! | samples | the totals of each shard | every period |
 //! | backlog | every log and group | less often the longer that takes, and while nobody watches |
 //! | rates | every topic and log | while watched, less often if slow; always in a small cluster |
+//! | usage | the metadata | every period |
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use corelog_core::id::Now;
 use corelog_core::metadata::record::BrokerId;
 use corelog_wire::api::ApiKey;
 use corelog_wire::messages::activity::{ActivitySample, LaggingGroup};
-use futures_util::future::join3;
+use futures_util::future::join4;
+use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
 use super::collector::Collector;
@@ -130,7 +132,7 @@ impl Recorder {
             sleep(STARTING).await;
         }
         let (backlog, rates) = (Box::pin(self.survey_backlog()), Box::pin(self.measure_rates()));
-        join3(self.sample(), backlog, rates).await;
+        join4(self.sample(), backlog, rates, self.record_usage()).await;
     }
 
     fn activity(&self) -> &Activity {
@@ -163,6 +165,16 @@ impl Recorder {
         }
     }
 
+    async fn record_usage(&self) {
+        loop {
+            if self.monitor.image().await.is_some_and(|image| self.monitor.usage.update(&image)) {
+                let monitor = self.monitor.clone();
+                drop(spawn_blocking(move || monitor.usage.save()).await);
+            }
+            sleep(PERIOD).await;
+        }
+    }
+
     async fn read(&self) -> Result<Reading, Problem> {
         let snapshots = self.monitor.shards()?.snapshots().await?;
         self.activity().check_backlog(&self.collector.coordinators(&snapshots[0].image));
@@ -186,7 +198,11 @@ impl Recorder {
         let (mut unwatched, mut incomplete) = (WATCHED, 0_u32);
         let mut rotation = Rotation::default();
         loop {
-            let found = self.timed(Box::pin(self.collector.backlog(&mut rotation))).await.ok();
+            let mut found = self.timed(Box::pin(self.collector.backlog(&mut rotation))).await.ok();
+            if let Some(((lag, ..), _)) = &mut found {
+                let positions = std::mem::take(&mut lag.positions);
+                self.monitor.paces.add(positions, lag.is_complete, Instant::now());
+            }
             let took = found.as_ref().map_or(Duration::ZERO, |(_, took)| *took);
             let is_complete = found.as_ref().is_some_and(|((lag, ..), _)| lag.is_complete);
             incomplete = if is_complete { 0 } else { incomplete.saturating_add(1) };

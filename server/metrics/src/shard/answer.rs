@@ -26,6 +26,7 @@ pub fn answer_questions(
     check: Box<CheckOffsets>,
 ) -> impl Future<Output = ()> + use<> {
     let (mut questions, stop) = (monitor.register(counters.shard.shard()), monitor.stop.clone());
+    monitor.usage.register(counters.marks.clone());
     async move {
         let mut submitted = Submitted::new();
         loop {
@@ -47,7 +48,7 @@ fn answer(
     question: Question,
     submitted: &mut Submitted,
 ) {
-    let ShardCounters { shard, totals, topics, clients, roster } = counters;
+    let ShardCounters { shard, totals, topics, clients, roster, .. } = counters;
     shard.label_task("metrics");
     match question {
         Question::Ping(asker) => asker.send(()).unwrap_or_default(),

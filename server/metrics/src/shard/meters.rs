@@ -16,6 +16,7 @@ use crate::clients::{ClientKey, Link, MovedLink};
 use crate::monitor::LoginEvent;
 use crate::shares::{Acknowledged, ShareTotals};
 use crate::traffic::Counts;
+use crate::usage::Use;
 
 /// An open connection.
 pub struct ConnectionMeter {
@@ -148,6 +149,11 @@ impl RequestMeter {
     pub fn queue(&self) -> QueueMeter<'_> {
         self.counters.totals.borrow_mut().queued += 1;
         QueueMeter(self)
+    }
+
+    /// The client may use the topic, and sets about it.
+    pub fn uses(&self, topic: TopicId, kind: Use) {
+        self.counters.marks.set(topic, kind);
     }
 
     /// A batch was acknowledged.

@@ -147,7 +147,13 @@ pub(super) async fn fetch(
         ..Default::default()
     }];
     let topics = vec![FetchTopic { topic: name.into(), topic_id: Uuid(of.topic.0), partitions }];
-    let request = FetchRequest { max_wait_ms: 500, min_bytes: 1, topics, ..Default::default() };
+    let request = FetchRequest {
+        max_wait_ms: 500,
+        min_bytes: 1,
+        topics,
+        is_probe: true,
+        ..Default::default()
+    };
     let response = cx.client.call(Target::Leader(name, partition), &request).await?;
     let what = format!("reading {name}-{partition}");
     let found = response.responses.first().and_then(|topic| topic.partitions.first());

@@ -8,6 +8,7 @@ use crate::messages::autopilot::AutopilotState;
 use crate::messages::clients::{ClientQuery, ClientReport};
 use crate::messages::queues::{QueueQuery, QueueReport};
 use crate::messages::shared::NodeFinding;
+use crate::messages::usage::{PaceQuery, PaceReport, UsageQuery, UsageReport};
 use crate::text::Str;
 
 messages! {
@@ -30,6 +31,8 @@ messages! {
         10_020 => tiering: Option<Bytes> [2..],
         10_120 => include_autopilot: bool [2..],
         10_152 => clients: Option<ClientQuery> [2..],
+        10_156 => usage: Option<UsageQuery> [2..],
+        10_157 => pace: Option<PaceQuery> [2..],
     }
 
     /// Corelog's own: offsets of a replica that the broker is to read from the device.
@@ -77,6 +80,8 @@ messages! {
         10_120 => autopilot: Option<AutopilotState> [2..],
         10_140 => store: Option<StoreCosts> [2..],
         10_152 => clients: Option<ClientReport> [2..],
+        10_156 => usage: Option<UsageReport> [2..],
+        10_157 => pace: Option<PaceReport> [2..],
     }
 
     /// Corelog's own, from the keeper: what the object store has besides live topics.

@@ -21,6 +21,8 @@ messages! {
         rack_id: Str [11..],
         0 => cluster_id: Option<Str> [12..],
         1 => replica_state: ReplicaState [15..; strict],
+        // Corelog's own: the fetch only looks at the log, and is no use of its topics.
+        10_158 => is_probe: bool [12..],
     }
 
     /// Who fetches, from version 15 on; a consumer leaves it out.

@@ -84,4 +84,5 @@ pub mod txn_offset_commit;
 pub mod unregister_broker;
 pub mod unregister_controller;
 pub mod update_features;
+pub mod usage;
 pub mod write_txn_markers;
