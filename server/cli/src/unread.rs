@@ -75,7 +75,7 @@ fn fetch_batches(
     refusals: &mut Vec<Refusal>,
 ) -> Result<Answers, Failure> {
     let began = Instant::now();
-    let answers = cluster.fetch(topic, some.to_vec(), FEW_BYTES, i32::MAX, true)?.partitions;
+    let answers = cluster.probe(topic, some.to_vec(), FEW_BYTES)?.partitions;
     let mut batches = Vec::new();
     for (partition, answer) in answers {
         match records(topic, partition, answer) {

@@ -109,7 +109,9 @@ def test_topic_details_agree_with_describe(site):
 
     eventually(has_rate, True, "a rate")
     plain = by_name(ask(node, "topic", "list")["topics"])[topic]
-    expect(list(plain), ["name", "id", "partitions", "replication_factor", "internal"], "fields")
+    usage = ["last_write_ms", "last_read_ms", "is_use_partial", "watched_ms", "idle_ms"]
+    expect(list(plain), ["name", "id", "partitions", "replication_factor", "internal", *usage],
+           "fields")
 
 
 def test_lag_agrees_with_describe(site):

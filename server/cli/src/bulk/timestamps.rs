@@ -123,6 +123,7 @@ fn request(topics: &[Topic], asked: &Wanted, partition_max_bytes: i32) -> FetchR
         max_wait_ms: MAX_WAIT_MS,
         min_bytes: 1,
         max_bytes: 16 << 20,
+        is_probe: true,
         topics: by_topic.into_iter().map(topic).collect(),
         ..Default::default()
     }

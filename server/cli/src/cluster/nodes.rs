@@ -23,7 +23,7 @@ use crate::failure::{Failure, check};
 use crate::remote::Remote;
 
 /// A node that takes longer for a small request counts as not responding.
-pub(super) const QUICK: Duration = Duration::from_secs(2);
+pub(crate) const QUICK: Duration = Duration::from_secs(2);
 /// For requests that grow with the cluster, once the node has responded.
 pub(crate) const BULK: Duration = Duration::from_secs(30);
 

@@ -101,7 +101,7 @@ pub(super) const ALLOWED: &[Row] = {
         ("topic describe", Reads, &["no-configs"]),
         ("topic grow", Changes, &["partitions"]),
         ("topic history", Reads, &[]),
-        ("topic list", Reads, &["details"]),
+        ("topic list", Reads, &["details unused"]),
         ("topic restore", Changes, &["as-of id as groups skip-damaged dry-run"]),
         ("topic retention", Reads, &[]),
         ("transaction abort", Changes, &["id start-offset"]),

@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use super::committed::{self, Committed, records_behind, seconds_behind};
 use super::members::{self, Group, Heading, Member};
+use super::pace::{self, Pace};
 use super::rebalances::{self, Rebalance};
 use super::streams::{self, Task};
 use super::{number, share, uncommitted, word};
@@ -18,13 +19,15 @@ use crate::failure::Failure;
 use crate::output::{Table, counted, print, print_warning};
 use crate::unread::{self, Waited};
 
-#[derive(Debug, PartialEq, Eq, Serialize)]
+#[derive(Debug, PartialEq, Serialize)]
 struct GroupDescription {
     name: String,
     #[serde(flatten)]
     group: Group,
     /// Those that are committed or assigned.
     partitions: Vec<PartitionLag>,
+    /// Null until the coordinator has measured it.
+    pace: Option<Pace>,
     /// The last rebalances, the newest last.
     rebalances: Vec<Rebalance>,
     /// Only in a streams group.
@@ -96,9 +99,9 @@ pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
              `corelog cluster status`",
         );
     }
-    let name = name.to_owned();
     let described = GroupDescription {
-        name,
+        name: name.to_owned(),
+        pace: find_pace(&mut cluster, name, &partitions, uncommitted_partitions),
         group,
         partitions,
         rebalances,
@@ -107,6 +110,18 @@ pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
         gaps,
     };
     print(client.output, &described)
+}
+
+fn find_pace(
+    cluster: &mut Cluster,
+    name: &str,
+    rows: &[PartitionLag],
+    uncommitted: usize,
+) -> Option<Pace> {
+    let committed = || rows.iter().filter(|row| row.committed.is_some());
+    let lag = committed().try_fold(0_i64, |sum, row| Some(sum.saturating_add(row.lag?)));
+    let topics = committed().map(|row| row.topic.as_str()).collect();
+    pace::find(cluster, name, &topics, lag.filter(|_| uncommitted == 0))
 }
 
 fn count_uncommitted(
@@ -244,6 +259,9 @@ impl fmt::Display for GroupDescription {
             [] => write!(f, "\n\nnothing committed")?,
             rows => write!(f, "\n\n{}", partitions_table(rows))?,
         }
+        if let Some(pace) = &self.pace {
+            write!(f, "\n\n{pace}")?;
+        }
         if self.uncommitted_partitions > 0 {
             let partitions = counted(self.uncommitted_partitions, "partition");
             write!(
@@ -321,6 +339,7 @@ mod tests {
             name: "g".to_owned(),
             group,
             partitions,
+            pace: None,
             rebalances: Vec::new(),
             tasks: None,
             uncommitted_partitions: 0,

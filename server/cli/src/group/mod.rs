@@ -15,6 +15,7 @@ pub(crate) mod committed;
 pub(crate) mod dead_letter_topic;
 mod dead_letters;
 mod members;
+mod pace;
 mod rebalances;
 mod share;
 mod streams;

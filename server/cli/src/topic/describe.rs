@@ -10,7 +10,10 @@ use super::directories::{self, ReplicaDirectory};
 use super::open::{self, OpenTransaction};
 use super::replicas::{self, Replicas, Survey};
 use super::sizes::Size;
+use super::usage::{Uses, Verdict};
+use crate::bulk::Gaps;
 use crate::client::{ClientArguments, Config, Found, Partition, Resource, Topic, connect};
+use crate::clock;
 use crate::escape::Escaped;
 use crate::failure::Failure;
 use crate::output::{Table, counted, print};
@@ -26,6 +29,11 @@ struct TopicDescription {
     mirror: Option<String>,
     #[serde(flatten)]
     size: Size,
+    /// Absent if no broker keeps a record.
+    #[serde(flatten)]
+    usage: Option<Verdict>,
+    #[serde(flatten)]
+    gaps: Gaps,
     partitions: Vec<PartitionRow>,
     open_transactions: Vec<OpenTransaction>,
     /// Those that are not default.
@@ -79,6 +87,9 @@ pub(super) fn run(name: &str, has_configs: bool, client: &ClientArguments) -> Re
         row.size = sizes.of_replicas(name, partition);
     }
     description.size = Size::total(description.partitions.iter().map(|row| row.size));
+    let mut uses = Uses::ask(&cluster, std::slice::from_ref(&topic), &survey.silent);
+    uses.add_gaps(&mut description.gaps);
+    description.usage = uses.verdicts.pop().filter(|_| uses.is_recorded);
     print(client.output, &description)
 }
 
@@ -117,6 +128,8 @@ impl TopicDescription {
             internal: topic.internal,
             mirror: mirror.filter(|name| !name.is_empty()).map(str::to_owned),
             size: Size::default(),
+            usage: None,
+            gaps: Gaps::default(),
             partitions: topic.partitions.iter().map(row).collect(),
             open_transactions: Vec::new(),
             configs,
@@ -159,6 +172,9 @@ impl fmt::Display for TopicDescription {
         Table(rows).fmt(f)?;
         let tiers = |row: &PartitionRow| (row.partition, row.size.bytes, row.size.remote);
         Tiers(self.partitions.iter().map(tiers).collect()).fmt(f)?;
+        if let Some([write, read]) = self.usage.as_ref().map(|it| it.words(clock::now().0)) {
+            write!(f, "\n\nlast write: {write}\nlast read: {read}{}", self.gaps)?;
+        }
         if !self.open_transactions.is_empty() {
             write!(f, "\n\nopen transactions:\n{}", open::table(&self.open_transactions))?;
         }

@@ -1,12 +1,14 @@
 //! `corelog topic list --details`: the size, the rates and the health of every topic.
 
 use std::fmt;
+use std::time::Duration;
 
 use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
 use serde::Serialize;
 
-use super::list::TopicListing;
+use super::list::{Chosen, TopicListing, nothing};
 use super::sizes::{Size, Sizes};
+use super::unused::Undecided;
 use crate::bulk::offsets::{self, End, Offsets};
 use crate::bulk::{Brokers, Gaps, all_partitions};
 use crate::client::{ClientArguments, Cluster, Topic, connect};
@@ -20,6 +22,9 @@ use crate::remote::known_size;
 #[derive(Debug, Serialize)]
 struct DetailedList {
     topics: Vec<TopicRow>,
+    /// Only with `--unused`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    undecided: Option<Vec<Undecided>>,
     #[serde(flatten)]
     gaps: Gaps,
 }
@@ -45,34 +50,38 @@ struct TopicRow {
     mirror: Option<String>,
 }
 
-pub(super) fn run(client: &ClientArguments) -> Result<(), Failure> {
-    print(client.output, &find(&mut connect(&client.bootstrap)?)?)
+pub(super) fn run(unused: Option<Duration>, client: &ClientArguments) -> Result<(), Failure> {
+    let mut cluster = connect(&client.bootstrap)?;
+    let chosen = Chosen::find(&mut cluster, unused, client)?;
+    print(client.output, &find(&mut cluster, chosen)?)
 }
 
-fn find(cluster: &mut Cluster) -> Result<DetailedList, Failure> {
-    let topics = cluster.topics()?;
+fn find(cluster: &mut Cluster, chosen: Chosen) -> Result<DetailedList, Failure> {
+    let Chosen { topics, listings, undecided, gaps } = chosen;
     // The console asks again, and then the brokers have measured.
     let rates = topic_rates(cluster, embedded::current().is_none());
     let mut mirrors = mirrors_of(cluster, &topics);
     let mut brokers = Brokers::new(cluster)?;
+    brokers.gaps = gaps;
     let sizes = sizes(&mut brokers);
     let [earliest, latest] = [End::Earliest, End::Latest]
         .map(|end| offsets::find(&mut brokers, &topics, all_partitions(&topics), end));
     let mut rows = Vec::new();
-    for (at, topic) in topics.iter().enumerate() {
+    for ((at, topic), listing) in topics.iter().enumerate().zip(listings) {
         let mut row = TopicRow::new(topic, records(at, topic, &earliest, &latest), &sizes);
         if let Some(found) = rates.of(&topic.name) {
             row.bytes_in_per_second = Some(found.bytes_in_per_second);
             row.bytes_out_per_second = Some(found.bytes_out_per_second);
             row.records_in_per_second = Some(found.records_in_per_second);
         }
+        row.listing = listing;
         row.mirror = mirrors.remove(&topic.name);
         rows.push(row);
     }
     if !rates.is_complete && rows.iter().any(|row| row.bytes_in_per_second.is_some()) {
         brokers.gaps.add("parts of the rates", "not every broker has reported its own");
     }
-    Ok(DetailedList { topics: rows, gaps: brokers.gaps })
+    Ok(DetailedList { topics: rows, undecided, gaps: brokers.gaps })
 }
 
 fn sizes(brokers: &mut Brokers<'_>) -> Sizes {
@@ -138,11 +147,11 @@ impl TopicRow {
 
 impl fmt::Display for DetailedList {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.topics.is_empty() {
-            return f.write_str("no topics");
-        }
+        let Some(first) = self.topics.first() else {
+            return f.write_str(nothing(self.undecided.is_some()));
+        };
         let details = ["records", "size", "in", "out", "under-replicated", "offline"];
-        let head = ["topic", "partitions", "replicas"].into_iter().chain(details);
+        let head = first.listing.head().chain(details);
         let mut rows: Vec<Vec<String>> = vec![head.map(str::to_owned).collect()];
         rows.extend(self.topics.iter().map(TopicRow::words));
         if self.topics.iter().any(|topic| topic.size.remote.is_some()) {
@@ -198,7 +207,7 @@ mod tests {
     fn unknown_figures_are_question_marks() {
         let mut row = TopicRow::new(&topic(), Some(7), &Sizes::default());
         row.bytes_in_per_second = Some(1536.0);
-        let list = DetailedList { topics: vec![row], gaps: Gaps::default() };
+        let list = DetailedList { topics: vec![row], undecided: None, gaps: Gaps::default() };
         assert_eq!(
             list.to_string(),
             "topic  partitions  replicas  records  size  in         out  under-replicated  \

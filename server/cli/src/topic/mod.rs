@@ -21,6 +21,10 @@ mod restore;
 mod retention;
 mod sizes;
 mod skip_damage;
+mod unused;
+mod usage;
+
+use std::time::Duration;
 
 use clap::Subcommand;
 
@@ -31,11 +35,14 @@ use super::failure::Failure;
 pub(super) enum TopicCommand {
     /// Create a topic.
     Create(create::CreateArguments),
-    /// List all topics.
+    /// List all topics, with their last write and last read.
     List {
         /// Add each topic's records, size, rates, and under-replicated and offline partitions
         #[arg(long)]
         details: bool,
+        /// List only the topics that were certainly neither written nor read for so long, such as 30d
+        #[arg(long, value_name = "TIME", value_parser = unused::parse_period)]
+        unused: Option<Duration>,
         #[command(flatten)]
         client: ClientArguments,
     },
@@ -81,8 +88,8 @@ pub(super) enum TopicCommand {
 pub(super) fn run(command: TopicCommand) -> Result<(), Failure> {
     match command {
         TopicCommand::Create(arguments) => create::run(&arguments),
-        TopicCommand::List { details: false, client } => list::run(&client),
-        TopicCommand::List { details: true, client } => details::run(&client),
+        TopicCommand::List { details: false, unused, client } => list::run(unused, &client),
+        TopicCommand::List { details: true, unused, client } => details::run(unused, &client),
         TopicCommand::Describe { name, no_configs, client } => {
             describe::run(&name, !no_configs, &client)
         }

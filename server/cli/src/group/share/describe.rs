@@ -17,6 +17,7 @@ use crate::clock;
 use crate::failure::Failure;
 use crate::group::committed::{records_behind, seconds_behind};
 use crate::group::members::{Group, Heading};
+use crate::group::pace::{self, Pace};
 use crate::group::rebalances::Rebalance;
 use crate::group::{dead_letters, number, word};
 use crate::output::Table;
@@ -28,6 +29,8 @@ pub(in crate::group) struct ShareDescription {
     #[serde(flatten)]
     group: Group,
     partitions: Vec<Queue>,
+    /// Null until the coordinator has measured it.
+    pace: Option<Pace>,
     /// Null without a dead-letter topic.
     dead_letters: Option<DeadLetters>,
     /// Whether the group is known to have no dead-letter topic.
@@ -101,8 +104,20 @@ pub(in crate::group) fn find(
         gaps.add_failure("dead letters", &failure);
         None
     });
+    let started = || rows.values().filter(|row| row.start.is_some());
+    let depth = started().try_fold(0_i64, |sum, row| Some(sum.saturating_add(row.depth?)));
+    let pace = pace::find(cluster, name, &started().map(|row| row.topic.as_str()).collect(), depth);
     let (name, partitions) = (name.to_owned(), rows.into_values().collect());
-    Ok(ShareDescription { name, group, partitions, dead_letters, discards, rebalances: [], gaps })
+    Ok(ShareDescription {
+        name,
+        group,
+        partitions,
+        pace,
+        dead_letters,
+        discards,
+        rebalances: [],
+        gaps,
+    })
 }
 
 fn rows(queues: &Queues, topics: &[Topic]) -> Rows {
@@ -217,6 +232,9 @@ impl fmt::Display for ShareDescription {
         match self.partitions.is_empty() {
             true => write!(f, "\n\nno partitions")?,
             false => write!(f, "\n\n{}", Table(rows))?,
+        }
+        if let Some(pace) = &self.pace {
+            write!(f, "\n\n{pace}")?;
         }
         if let Some(DeadLetters { topic, waiting, unread, deleted_offsets }) = &self.dead_letters {
             let shown = crate::escape::Escaped(topic);
