@@ -149,3 +149,12 @@ test.long("a user who may only describe a group sees its lag, and cannot delete 
   await visit(page, path(hidden));
   await see(page, "You may not see this group");
 });
+
+test.long("a group that does not advance is shown as stalled", async () => {
+  const [topic, group] = [await filled(), unique("stalled")];
+  await commit(group, topic, [1, 3]);
+  const page = await open(path(group));
+  await see(page, "Records read", "Stalled", "0/s written");
+  await audit(page);
+  await screenshot(page, "groups-pace");
+});

@@ -277,3 +277,18 @@ test.long("a node's death shows in the health of its topics", async () => {
   await (await node(3)).start();
   await cli(["topic", "delete", lone]);
 });
+
+test("the last write and read are shown, and unused topics are found", async () => {
+  const name = await filled("usage");
+  const page = await open(`/topics?q=${name}`);
+  const uses = async () => (await rowOf(page, name))?.slice(-2).join();
+  await eventually(async () => /(ago|just now),None in /.test((await uses()) ?? ""), true);
+  await page.getByRole("combobox", { name: "Use" }).selectOption("30d");
+  await eventually(uses, undefined);
+  await visit(page, `/topics?q=${name}&unused=1s`);
+  await eventually(async () => (await uses()) !== undefined, true);
+  await audit(page);
+  await screenshot(page, "topics-unused");
+  await visit(page, path(name));
+  await see(page, "Last write", "Last read", "None in");
+});

@@ -8,6 +8,7 @@ import { Gaps } from "../../ui/gaps.js";
 import { Button, Empty, Loaded, Page, Stat, Stats, Tabs, useTab } from "../../ui/index.js";
 import { DeleteGroup, ResetOffsets } from "./actions.js";
 import { age, GroupState, lagGaps } from "./columns.js";
+import { PaceStats } from "./pace.js";
 import { Queues, Redrive } from "./queues.js";
 import { RestoreGroup } from "./restore.js";
 import { Lag, Members, Rebalances, Tasks } from "./tables.js";
@@ -21,7 +22,7 @@ const TABS = { lag: Lag, tasks: Tasks, members: Members, rebalances: Rebalances 
 const TYPES = { classic: "Classic protocol", share: "Share group", streams: "Streams group" };
 
 /** @param {{group: Group}} props */
-function Figures({ group: { members, partitions, rebalances, uncommitted_partitions } }) {
+function Figures({ group: { members, partitions, rebalances, uncommitted_partitions, pace } }) {
   const committed = partitions.filter((row) => row.committed !== null);
   const known = committed.filter((row) => row.lag !== null);
   const lag = known.length > 0 ? sum(known.map((row) => row.lag)) : null;
@@ -38,6 +39,7 @@ function Figures({ group: { members, partitions, rebalances, uncommitted_partiti
       value=${bound(age(isAgeKnown ? oldest : null), isAgePartial)}
       hint="Oldest unread record"
     />
+    <${PaceStats} pace=${pace} />
     <${Stat} label="Members" value=${integer(members.length)} />
     <${Stat}
       label="Partitions"

@@ -5,6 +5,7 @@ import { html } from "../../lib/html.js";
 import { paths } from "../../lib/router.js";
 import { Action, Name, Notice, Stat, Stats, Table, Tabs, useTab } from "../../ui/index.js";
 import { age } from "./columns.js";
+import { PaceStats } from "./pace.js";
 import { Members } from "./tables.js";
 
 /** @typedef {import("./types.js").ShareGroup} ShareGroup */
@@ -91,7 +92,7 @@ function waiting(dead) {
 }
 
 /** @param {{group: ShareGroup}} props */
-function Figures({ group: { partitions, dead_letters: dead } }) {
+function Figures({ group: { partitions, dead_letters: dead, pace } }) {
   const ages = partitions.map((row) => Number(row.oldest?.age_seconds ?? -1));
   const oldest = ages.reduce((most, seconds) => Math.max(most, seconds), -1);
   const lacksAge = partitions.some((it) => it.latest === null || it.oldest?.age_seconds === null);
@@ -99,6 +100,7 @@ function Figures({ group: { partitions, dead_letters: dead } }) {
     <${Stat} label="Depth" value=${total(partitions, "depth")} hint="Waiting or acquired" />
     <${Stat} label="Acquired" value=${total(partitions, "acquired")} hint="Held by workers" />
     <${Stat} label="Oldest record" value=${bound(age(oldest < 0 ? null : oldest), lacksAge)} />
+    <${PaceStats} pace=${pace} />
     <${Stat} label="Redeliveries" value=${total(partitions, "redeliveries")} />
     <${Stat}
       label="Dead letters"

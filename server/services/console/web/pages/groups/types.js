@@ -12,7 +12,10 @@
  *   topics: string[], lag: Int | null, changelog_lag: Int | null}} Task
  * @typedef {{name: string, type: string, state: string, protocol_type: string | null,
  *   assignor: string | null, epoch: number | null, members: Member[], partitions: Partition[],
- *   rebalances: Rebalance[], tasks?: Task[], uncommitted_partitions?: number}} Group
+ *   rebalances: Rebalance[], tasks?: Task[], uncommitted_partitions?: number,
+ *   pace: Pace | null}} Group
+ * @typedef {{read_per_second: number, written_per_second: number, measured_seconds: number,
+ *   trend: string | null, catch_up_seconds: Int | null}} Pace
  * @typedef {{offset: Int, age_seconds: Int | null, delivery_count: number | null,
  *   holder: string | null, held_ms: Int | null}} Oldest
  * @typedef {{topic: string, partition: number, start: Int | null, latest: Int | null,

@@ -10,6 +10,7 @@ import { withRemote } from "../../ui/remote.js";
 import { RESTORE } from "./actions.js";
 import { CreateTopic } from "./create.js";
 import { Health } from "./health.js";
+import { Undecided, UnusedFilter, USAGE_COLUMNS } from "./usage.js";
 
 /** @typedef {import("./types.js").Listed} Listed */
 
@@ -65,6 +66,7 @@ const COLUMNS = [
       underReplicated=${row.under_replicated_partitions}
     />`,
   },
+  ...USAGE_COLUMNS,
 ];
 
 /** @param {Listed[]} topics */
@@ -78,8 +80,10 @@ function totals(topics) {
 }
 
 export function TopicList() {
+  const [unused, setUnused] = useParam("unused");
+  const args = ["topic", "list", ...(unused ? [`--unused=${unused}`] : [])];
   /** @type {ReturnType<typeof useDetailedList<Listed>>} */
-  const { list, details } = useDetailedList(["topic", "list"], "--details", "topics", "name");
+  const { list, details } = useDetailedList(args, "--details", "topics", "name");
   const [internal, setInternal] = useParam("internal");
   // Whoever searches for `_schemas` wants to find that topic.
   const [search] = useParam("q");
@@ -94,10 +98,13 @@ export function TopicList() {
       value=${Boolean(internal)}
       onChange=${(/** @type {boolean} */ isOn) => setInternal(isOn ? "1" : "")}
     />
+    <${UnusedFilter} value=${unused} onChange=${setUnused} />
     <${LoadingDetails} query=${details} />
   `;
   const empty = html`<${Empty} icon="topics" title="No topics">
-    There is no topic yet, or none that you may describe.
+    ${unused
+      ? "No topic is known to be unused for so long."
+      : "There is no topic yet, or none that you may describe."}
   <//>`;
   const actions = html`
     <${Button} icon="clock" href=${paths.history()}>History<//>
@@ -107,6 +114,7 @@ export function TopicList() {
     <${Loaded} query=${list} what="the topics">
       ${() => html`
         ${rows.length > 0 && html`<${Gaps} query=${details} />`}
+        <${Undecided} topics=${/** @type {any} */ (details.data)?.undecided} />
         <${Table}
           label="Topics"
           search="Search topics"

@@ -17,6 +17,7 @@ import { Partitions, recordsOf } from "./partitions.js";
 import { Retention } from "./retention.js";
 import { extent } from "./tiers.js";
 import { Trim } from "./trim.js";
+import { UsageStats } from "./usage.js";
 
 /** @typedef {import("./types.js").Topic} Topic */
 /** @typedef {import("./types.js").Activity} Activity */
@@ -61,6 +62,7 @@ function Figures({ topic, activity }) {
       hint=${rates && known(rate(rates.records_in_per_second, "records"))}
     />
     <${Stat} label="Out" value=${known(byteRate(rates?.bytes_out_per_second))} />
+    <${UsageStats} topic=${topic} />
   <//>`;
 }
 

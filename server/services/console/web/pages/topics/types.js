@@ -3,8 +3,13 @@
 /** @typedef {import("../../lib/api.js").Int} Int */
 /** @typedef {import("../../ui/remote.js").Remote} Remote */
 /**
+ * @typedef {{last_write_ms?: number | null, last_read_ms?: number | null,
+ *   is_use_partial?: boolean, watched_ms?: number | null}} Usage
+ * @typedef {Listing & Usage} Listed
+ */
+/**
  * A row of `topic list`. The optional fields come with `--details`.
- * @typedef {object} Listed
+ * @typedef {object} Listing
  * @property {string} name
  * @property {number} partitions
  * @property {number} replication_factor
@@ -38,7 +43,8 @@
  * @typedef {{partition: number, start_offset: Int, open_ms: Int | null,
  *   producer_id: Int | null}} OpenTransaction
  * @typedef {{name: string, id: string, internal: boolean, bytes: Int | null, remote?: Remote,
- *   disk_bytes: Int | null, partitions: Partition[], open_transactions: OpenTransaction[]}} Topic
+ *   disk_bytes: Int | null, partitions: Partition[], open_transactions: OpenTransaction[]}
+ *   & Usage} Topic
  */
 /**
  * @typedef {object} Config
