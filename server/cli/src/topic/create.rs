@@ -29,6 +29,9 @@ pub(crate) struct CreateArguments {
     /// A setting of the topic, such as retention.ms=7d or segment.bytes=1GiB; may be repeated
     #[arg(long = "config", value_name = "KEY=VALUE", value_parser = pair)]
     configs: Vec<(String, String)>,
+    /// Succeed if the topic exists, and leave it as it is
+    #[arg(long)]
+    if_not_exists: bool,
     #[command(flatten)]
     client: ClientArguments,
 }
@@ -40,6 +43,9 @@ struct Created {
     id: Option<String>,
     partitions: Option<i32>,
     replication_factor: Option<i16>,
+    /// Only with `--if-not-exists`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    existed: Option<bool>,
 }
 
 pub(super) fn run(arguments: &CreateArguments) -> Result<(), Failure> {
@@ -51,13 +57,17 @@ pub(super) fn run(arguments: &CreateArguments) -> Result<(), Failure> {
     let done = cluster.changing(
         |failure| is_new && failure.has_code(ErrorCode::TopicAlreadyExists),
         |cluster| created(name, cluster.controller()?.call(&request)?),
-    )?;
+    );
+    let existed = arguments.if_not_exists
+        && done.as_ref().is_err_and(|failure| failure.has_code(ErrorCode::TopicAlreadyExists));
+    let done = if existed { None } else { done? };
     cluster.await_topic(name, |topic| topic.is_some());
-    let done = match done {
+    let mut done = match done {
         Some(done) => done,
         None => Created::found(cluster.topic(name)?),
     };
-    if let Some(config) = unused_local_retention(&arguments.configs) {
+    done.existed = arguments.if_not_exists.then_some(existed);
+    if let Some(config) = unused_local_retention(&arguments.configs).filter(|_| !existed) {
         print_warning(format_args!("{config} has no effect without remote.storage.enable=true"));
     }
     print(arguments.client.output, &done)
@@ -102,6 +112,7 @@ fn created(name: &str, response: CreateTopicsResponse) -> Result<Created, Failur
         id: (!topic.topic_id.is_zero()).then(|| topic.topic_id.to_string()),
         partitions: (topic.num_partitions > 0).then_some(topic.num_partitions),
         replication_factor: (topic.replication_factor > 0).then_some(topic.replication_factor),
+        existed: None,
     })
 }
 
@@ -115,13 +126,17 @@ impl Created {
                 .first()
                 .and_then(|one| one.replicas.len().try_into().ok()),
             name: topic.name,
+            existed: None,
         }
     }
 }
 
 impl fmt::Display for Created {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "created `{}`", self.name)?;
+        match self.existed {
+            Some(true) => write!(f, "`{}` exists already", self.name)?,
+            _ => write!(f, "created `{}`", self.name)?,
+        }
         if let (Some(partitions), Some(replicas)) = (self.partitions, self.replication_factor) {
             let partitions = counted(partitions.unsigned_abs() as usize, "partition");
             write!(f, " with {partitions}, replication factor {replicas}")?;
