@@ -45,6 +45,7 @@ mod clients;
 mod cluster;
 mod connect;
 mod consume;
+mod declared;
 mod feature;
 mod generate;
 mod group;
@@ -142,6 +143,13 @@ enum Command {
     /// List, set and remove the quotas of users, client ids and addresses.
     #[command(subcommand)]
     Quota(quota::QuotaCommand),
+    /// Print the topics, configs, ACLs and quotas as one file; exit code 10 if it is incomplete.
+    Export(declared::ExportArguments),
+    /// Show how the cluster differs from a file of `export`, and make it match.
+    ///
+    /// The whole file is checked before the first change, and has exit code 2 if it cannot be
+    /// applied. Nothing is deleted without --prune. An interrupted run can be repeated.
+    Apply(declared::ApplyArguments),
     /// List, show, register, check, compare, delete, export and import schemas; print SQL tables.
     #[command(subcommand)]
     Schema(schema::SchemaCommand),
@@ -190,7 +198,9 @@ impl Command {
                 | Consume(_)
                 | Log(_)
                 | Tune(_)
+                | Command::Apply(_)
                 | Command::Connect(_)
+                | Command::Export(_)
                 | Command::Feature(_)
                 | Command::Mirror(_)
                 | Command::Quota(_)
@@ -252,6 +262,8 @@ fn execute(command: Command) -> Result<ExitCode, Failure> {
         Command::Acl(command) => return acl::run(command),
         Command::User(command) => user::run(command),
         Command::Quota(command) => quota::run(command),
+        Command::Export(arguments) => return declared::export(&arguments),
+        Command::Apply(arguments) => return declared::apply(&arguments),
         Command::Schema(command) => return schema::run(&command),
         Command::Connect(command) => return connect::run(&command),
         Command::Produce(arguments) => produce::run(&arguments),

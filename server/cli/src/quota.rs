@@ -18,11 +18,11 @@ use crate::output::{Table, counted, print};
 use crate::separator::pair;
 use crate::{names, progress};
 
-const USER: &str = "user";
-const CLIENT_ID: &str = "client-id";
-const IP: &str = "ip";
+pub(crate) const USER: &str = "user";
+pub(crate) const CLIENT_ID: &str = "client-id";
+pub(crate) const IP: &str = "ip";
 /// The default entity in a table.
-const DEFAULT: &str = "<default>";
+pub(crate) const DEFAULT: &str = "<default>";
 
 #[derive(Debug, Subcommand)]
 pub(super) enum QuotaCommand {
@@ -86,7 +86,7 @@ pub(super) struct Target {
 pub(crate) const NO_FRACTION: &str =
     "a size cannot have a fraction; use a smaller unit, such as 1536KiB for 1.5MiB";
 
-fn quota(text: &str) -> Result<(String, f64), String> {
+pub(crate) fn quota(text: &str) -> Result<(String, f64), String> {
     let (key, value) = pair(text)?;
     let (value, is_size) = (value.trim(), key.ends_with("_byte_rate"));
     let size = units::parse(value, Unit::Bytes).filter(|_| is_size).map(|bytes| bytes as f64);
@@ -99,7 +99,7 @@ fn quota(text: &str) -> Result<(String, f64), String> {
 }
 
 /// A name for each type. `None` is the default of the type.
-type Entity = BTreeMap<String, Option<String>>;
+pub(crate) type Entity = BTreeMap<String, Option<String>>;
 type Values = BTreeMap<String, f64>;
 type Stored = BTreeMap<Entity, Values>;
 
@@ -161,7 +161,7 @@ impl Target {
     }
 }
 
-fn normalized(kind: &str, name: &str) -> String {
+pub(crate) fn normalized(kind: &str, name: &str) -> String {
     match names::trim(name).parse::<IpAddr>() {
         Ok(address) if kind == IP => address.to_canonical().to_string(),
         _ => names::trim(name).to_owned(),
@@ -250,7 +250,7 @@ impl ChangeArguments {
     }
 }
 
-fn describe(broker: &mut Connection) -> Result<Stored, Failure> {
+pub(crate) fn describe(broker: &mut Connection) -> Result<Stored, Failure> {
     let request = DescribeClientQuotasRequest { components: Vec::new(), strict: false };
     let response = broker.call(&request)?;
     check(response.error_code, response.error_message, || "quotas cannot be listed".to_owned())?;

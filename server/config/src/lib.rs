@@ -29,7 +29,7 @@ pub mod core_layout;
 pub mod machine;
 pub mod mirror;
 pub mod notice;
-mod odd_spaces;
+pub mod odd_spaces;
 pub mod origin;
 pub mod settings;
 

@@ -2,12 +2,12 @@
 //! ordinary ones, but no format of settings takes them for a separator.
 
 /// Whether it is a no-break space, or another space that is not ASCII.
-pub(super) fn is_odd(character: char) -> bool {
+pub fn is_odd(character: char) -> bool {
     !character.is_ascii() && (character.is_whitespace() || character == '\u{200b}')
 }
 
 /// The fault of a line that has this space.
-pub(super) fn fault(space: char) -> String {
+pub fn fault(space: char) -> String {
     let kind = if space == '\u{a0}' { "a no-break space" } else { "an unusual space" };
     format!(
         "the line has {kind} (U+{0:04X}), as copied text often does; type an ordinary space in \

@@ -65,7 +65,7 @@ pub fn parse(text: &str, unit: Unit) -> Option<i64> {
 }
 
 /// `value` with the largest suffix that leaves a whole number.
-pub(super) fn pretty(value: i64, unit: Unit) -> String {
+pub fn pretty(value: i64, unit: Unit) -> String {
     let Some(smallest) = value.checked_mul(unit.scale()) else { return value.to_string() };
     let fits = |(_, scale): &&(&str, i64)| smallest % scale == 0 && smallest / scale != 0;
     match unit.suffixes().iter().find(fits) {

@@ -29,6 +29,7 @@ CASES = (
     "group reset queue --topic=queue --to=earliest",
     "topic delete-records t --partition=0 --before=1",
     "topic delete doomed",
+    "apply -",
     "cluster drain 2",
     "cluster undrain 2",
     "cluster drain 2",
@@ -47,6 +48,7 @@ MIRROR_CASES = (
 RESTORE_CASES = ("topic restore t --as=again", "group restore readers")
 BACKUPS = {"remote.log.storage.system.enable": "true", "remote.log.backup.interval.ms": 200}
 CONNECTOR = json.dumps({"connector.class": "Sink", "table": "other"})
+DECLARED = '[[topic]]\nname = "declared"\n'
 ACCEPTING = {"POST /connectors": (201, {}), "PATCH /connectors/c/config": (200, {})}
 # Such a cluster writes nothing by itself.
 QUIET = {
@@ -69,7 +71,10 @@ def test_each_dry_run_of_the_allowlist_has_a_case(site):
         args = [*command.split(), "--dry-run", "--unknown"]
         return "'--dry-run'" not in Console.of(site.plain).post(*args).error(400)
 
-    tested = {" ".join(line.split()[:2]) for line in CASES + MIRROR_CASES + RESTORE_CASES}
+    tested = {
+        " ".join(line.split()[:2]).removesuffix(" -")
+        for line in CASES + MIRROR_CASES + RESTORE_CASES
+    }
     expect(set(filter(has_flag, rows)) ^ tested, set(), "the commands without a case, or a flag")
 
 
@@ -107,7 +112,8 @@ def compare(console, cases, observe):
     before = observe()
     for line in cases:
         for flags, is_change in ((["--dry-run"], False), ([], True)):
-            lines = console.lines(*line.split(), *flags, input=CONNECTOR)
+            text = DECLARED if line.startswith("apply") else CONNECTOR
+            lines = console.lines(*line.split(), *flags, input=text)
             assert lines[-1] in ({"exit": 0}, {"exit": 10}), (line, flags, lines)
             expect("job" in lines[0], is_change, f"whether `{line}` with {flags} is a job")
             after = observe()

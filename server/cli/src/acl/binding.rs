@@ -13,7 +13,7 @@ use crate::names;
 use crate::output::{Table, counted};
 
 /// All ACLs, in the order of the output.
-pub(super) fn describe(broker: &mut Connection) -> Result<Vec<Acl>, Failure> {
+pub(crate) fn describe(broker: &mut Connection) -> Result<Vec<Acl>, Failure> {
     let request = DescribeAclsRequest {
         resource_type_filter: ANY,
         resource_name_filter: None,
@@ -55,11 +55,11 @@ pub(crate) fn principal(text: &str) -> Result<String, &'static str> {
 }
 
 /// Brokers compare hosts as text, so an address gets their notation.
-pub(super) fn host(text: &str) -> String {
+pub(crate) fn host(text: &str) -> String {
     text.parse().map_or_else(|_| text.to_owned(), host_text)
 }
 
-pub(super) fn operation(text: &str) -> Result<Operation, String> {
+pub(crate) fn operation(text: &str) -> Result<Operation, String> {
     by_name(text, Operation::ALL, Operation::name)
 }
 
@@ -77,7 +77,7 @@ fn by_name<T: Copy>(text: &str, values: &[T], name: fn(T) -> &'static str) -> Re
 }
 
 /// Refuses an operation that no request on this type of resource needs.
-pub(super) fn check_operation(kind: ResourceType, operation: Operation) -> Result<(), Failure> {
+pub(crate) fn check_operation(kind: ResourceType, operation: Operation) -> Result<(), Failure> {
     if operation == Operation::All || kind.operations().contains(&operation) {
         return Ok(());
     }

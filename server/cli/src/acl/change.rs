@@ -62,7 +62,7 @@ fn await_change(cluster: &mut Cluster, acls: &[Acl], is_present: bool) {
     });
 }
 
-fn create(broker: &mut Connection, acls: &[Acl]) -> Result<(), Failure> {
+pub(crate) fn create(broker: &mut Connection, acls: &[Acl]) -> Result<(), Failure> {
     let creation = |acl: &Acl| AclCreation {
         resource_type: acl.resource_type as i8,
         resource_name: acl.resource_name.as_str().into(),
@@ -82,7 +82,7 @@ fn create(broker: &mut Connection, acls: &[Acl]) -> Result<(), Failure> {
     })
 }
 
-fn delete(broker: &mut Connection, acls: &[Acl]) -> Result<(), Failure> {
+pub(crate) fn delete(broker: &mut Connection, acls: &[Acl]) -> Result<(), Failure> {
     let filter = |acl: &Acl| DeleteAclsFilter {
         resource_type_filter: acl.resource_type as i8,
         resource_name_filter: Some(acl.resource_name.as_str().into()),

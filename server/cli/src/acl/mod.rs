@@ -1,10 +1,10 @@
 //! `corelog acl`: lists, adds and removes ACLs, and explains a decision.
 
-mod binding;
-mod change;
+pub(crate) mod binding;
+pub(crate) mod change;
 mod explain;
 mod selection;
-mod suspect;
+pub(crate) mod suspect;
 
 use std::process::ExitCode;
 

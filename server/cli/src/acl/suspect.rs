@@ -9,7 +9,7 @@ use crate::output::counted;
 use crate::{names, progress};
 
 /// The first part of an ACL that is probably a mistake, and why.
-pub(super) fn reason(acl: &Acl) -> Option<String> {
+pub(crate) fn reason(acl: &Acl) -> Option<String> {
     let parts = [
         ("principal", &acl.principal, of_user_or_group(&acl.principal)),
         ("resource", &acl.resource_name, of_resource(acl)),

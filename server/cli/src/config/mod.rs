@@ -1,7 +1,7 @@
 //! `corelog config`: what is set in a cluster, what can be set, and whether a file is right.
 
 mod get;
-mod set;
+pub(crate) mod set;
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};

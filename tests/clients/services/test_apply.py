@@ -1,0 +1,248 @@
+"""`corelog export` and `corelog apply`, on Corelog and on Apache Kafka."""
+
+import json
+import signal
+import subprocess
+import tomllib
+
+import pytest
+
+from tests.clients.services.nodes import AUTHORIZER
+from tests.clients.services.test_questions import on_terminal
+from tests.clients.services.test_queues import ask, fill
+from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.tools import TOOL_S
+from tests.cluster import single
+
+DRIFT, REFUSED = 10, 2
+MATCHES = "the cluster matches the file\n"
+ALL = "--kind=brokers,topics,groups,quotas,acls"
+# Most values are not as a broker reports them.
+TOPICS = """
+[[topic]]
+name = "shop.orders"
+partitions = 2
+[topic.configs]
+retention.ms = "3d"
+cleanup.policy = ["compact", " delete"]
+"min.cleanable.dirty.ratio" = ".250"
+preallocate = "FALSE"
+
+[[topic]]
+name = "shop.old"
+"""
+REST = """
+[brokers.configs]
+log.segment.bytes = "512MiB"
+
+[[group]]
+name = "shop.workers"
+configs.consumer.session.timeout.ms = "50s"
+
+[[quota]]
+user = "shop.app"
+default_client_id = true
+producer_byte_rate = "1MiB"
+request_percentage = 12.5
+
+[[quota]]
+ip = "0:0:0:0:0:0:0:1"
+connection_creation_rate = 100
+"""
+ACLS = """
+[[acl]]
+principal = "shop.app"
+topic = "shop."
+prefixed = true
+operations = ["read", "write"]
+host = "::1"
+"""
+WRONG = """[[topic]]
+name = "fine"
+[[topic]]
+name = "shop.orders"
+partitions = 1
+replication_factor = 2
+[topic.configs]
+retention.mss = 5
+segment.bytes = "lots"
+[[topic]]
+name = "wide"
+replication_factor = 9
+[[topic]]
+name = unquoted
+[[quota]]
+user = "u"
+colour = "red"
+[[topic]]
+name = "fine"
+"""
+
+
+class Kafka:
+    """Runs commands against Apache Kafka, as a `Node` does."""
+
+    def __init__(self, binary, address):
+        self.binary, self.address = binary, address
+
+    def attempt(self, *words, user=None, **streams):
+        line = [self.binary, *words, f"--bootstrap={self.address}"]
+        return subprocess.run(line, capture_output=True, text=True, timeout=TOOL_S, **streams)
+
+
+def run(node, *words, code=0, **options):
+    done = node.attempt(*words, **options)
+    expect(done.returncode, code, f"the exit code of {words}: {done.stdout}{done.stderr}")
+    return done
+
+
+def apply(node, text, *flags, **options):
+    return run(node, "apply", "-", *flags, input=text, **options)
+
+
+def topics(node):
+    listed = json.loads(run(node, "topic", "list", "-ojson").stdout)["topics"]
+    return [topic["name"] for topic in listed if not topic["internal"]]
+
+
+def round_trip(node, text):
+    """Creates, alters and prunes every kind. Each second run must find nothing to do."""
+    before = run(node, "export").stdout
+    assert "+ topic `shop.orders`" in apply(node, text, "--dry-run", code=DRIFT).stdout
+    expect(run(node, "export").stdout, before, "the export after a dry run")
+    assert not apply(node, text).stderr
+    assert apply(node, text).stdout.endswith(MATCHES)
+    exported = run(node, "export").stdout
+    found = tomllib.loads(exported)
+    expect(found["topic"][1], {
+        "name": "shop.orders", "partitions": 2, "replication_factor": 1, "configs": {
+            "cleanup.policy": "compact,delete", "min.cleanable.dirty.ratio": 0.25,
+            "preallocate": False, "retention.ms": "3d"}}, "the exported topic")
+    expect(found["group"][0]["configs"], {"consumer.session.timeout.ms": "50s"}, "the group")
+    expect(found["brokers"]["configs"]["log.segment.bytes"], "512MiB", "the brokers' default")
+    expect((len(found["quota"]), len(found.get("acl", ()))), (2, text.count("[[acl]]")), "entries")
+    expect(apply(node, exported, "--prune", ALL, "--dry-run").stdout, MATCHES, "the export's drift")
+
+    refusal = json.loads(apply(node, WRONG, "-ojson", code=REFUSED).stdout)["problems"]
+    expect([one["line"] for one in refusal], [5, 6, 8, 9, 10, 14, 17, 18], f"lines of {refusal}")
+    expect(run(node, "export").stdout, exported, "the export after a refusal")
+
+    smaller = '[[topic]]\nname = "shop.orders"\npartitions = 3\nconfigs.retention.ms = "4d"\n# end'
+    assert "~ retention.ms = 3d -> 4d" in apply(node, smaller).stdout
+    expect(topics(node), ["shop.old", "shop.orders"], "the topics without --prune")
+    prune = ("--prune", "--prefix=shop.")
+    assert "--allow-empty" in apply(node, smaller, *prune, code=REFUSED).stderr
+    assert not apply(node, smaller, *prune, "--allow-empty").stderr
+    expect(apply(node, smaller, *prune).stdout, MATCHES, "the second run")
+    found = tomllib.loads(run(node, "export").stdout)
+    expect(found["topic"], [{"name": "shop.orders", "partitions": 3, "replication_factor": 1,
+                             "configs": {"retention.ms": "4d"}}], "the pruned topics")
+    expect((set(found), len(found["quota"])), ({"brokers", "topic", "quota"}, 1), "what is left")
+
+    create = ("topic", "create", "--partitions=5", "-ojson")
+    run(node, *create, "shop.orders", code=1)
+    for name, expected in (("shop.orders", (True, 3)), ("fresh", (False, 5))):
+        made = json.loads(run(node, *create, name, "--if-not-exists").stdout)
+        expect((made["existed"], made["partitions"]), expected, f"--if-not-exists for {name}")
+
+
+def test_round_trip(site):
+    round_trip(site.secured, TOPICS + REST + ACLS)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("acls", ["", ACLS], ids=["plain", "authorizer"])
+def test_apache_kafka(binary, tmp_path, acls):
+    settings = {"authorizer.class.name": AUTHORIZER, "super.users": "User:ANONYMOUS"}
+    with single.apache(tmp_path, settings if acls else {}) as broker:
+        node = Kafka(binary, broker.address)
+        if not acls:
+            assert "no authorizer" in apply(node, ACLS, code=REFUSED).stderr
+        round_trip(node, TOPICS + REST + acls)
+
+
+def test_guards_of_pruning(site, tmp_path):
+    node, file = site.plain, tmp_path / "cluster.toml"
+    assert "standard input:14: ACLs cannot" in apply(node, TOPICS + ACLS, code=REFUSED).stderr
+    # As PowerShell saves it.
+    file.write_text((TOPICS + ACLS).replace("\n", " \r\n"), "utf-16")
+    run(node, "apply", file, "--skip=acls")
+    node.cli("topic", "create", "safe", "--config=deletion.protection=true")
+    node.cli("topic", "create", "_schemas", "--config=cleanup.policy=compact")
+    fill(node, "shop.old", ["a", "b"])
+    for flags in (["--prune"], ["--kind=topics"], ["--prune", "--prefix="]):
+        apply(node, TOPICS + "# end", *flags, code=REFUSED)
+    exported, narrow = (node.cli("export", *flags) for flags in ([], ["--prefix=shop.ord"]))
+    for text, words in (
+            ("", "is empty"), ("# end", "no entry"), (narrow, "outside the file's own scope"),
+            (exported[:exported.rindex("[[topic]]")], "cut short")):
+        assert words in apply(node, text, "--prune", "--kind=topics", code=REFUSED).stderr
+
+    file.write_text('[[topic]]\nname = "shop.old"\nconfigs.retention.bytes = 0\n')
+    code, screen = on_terminal(node, f"apply {file}", "no")
+    assert code == 1 and "`shop.old` will lose" in screen, screen
+    file.write_text(TOPICS[:TOPICS.rindex("[[topic]]")] + "# end\n")
+    line = f"apply {file} --prune --kind=topics"
+    code, screen = on_terminal(node, line, "no")
+    assert code == 1 and "This deletes `shop.old` with all 2 records" in screen, screen
+    expect(topics(node), ["_schemas", "safe", "shop.old", "shop.orders"], "the topics after no")
+    expect(on_terminal(node, line, "delete")[0], 0, "the exit code after the confirmation")
+    expect(topics(node), ["_schemas", "safe", "shop.orders"], "the topics")
+    assert "protected" in on_terminal(node, line)[1]
+
+
+def acl(principal, operations, resource):
+    return f'[[acl]]\nprincipal = "{principal}"\noperations = {operations}\n{resource}\n'
+
+
+def test_rights(site):
+    node = site.secured
+    alice, bob = (acl(user, ["all"], "cluster = true") + acl(user, ["all"], 'topic = "*"')
+                  for user in ("alice", "bob"))
+    carol = acl("carol", ["describe"], 'topic = "shop.orders"')
+    apply(node, TOPICS + alice + carol)
+    whole = node.cli("export")
+    expect(node.cli("export", user="alice"), whole, "the export with all rights")
+
+    partial = run(node, "export", user="carol", code=DRIFT).stdout
+    assert "shop.old" not in partial and len(tomllib.loads(partial)["incomplete"]) == 6, partial
+    assert "incomplete export" in apply(node, partial, "--prune", ALL, code=REFUSED).stderr
+    denial = apply(node, '[[topic]]\nname = "mine"\n', user="carol", code=REFUSED).stderr
+    assert "standard input:1:" in denial and "AUTHORIZATION" in denial, denial
+    node.allow("alice", "--deny", "--operation=describe", "--topic=shop.old")
+    hidden = run(node, "export", "--kind=topics", user="alice", code=DRIFT).stdout
+    assert "topics may be missing" in hidden, hidden
+    run(node, "export", "--kind=topics", "--prefix=shop.ord", user="alice")
+
+    # Alice hands the cluster over, in more requests than one.
+    many = "".join(acl("alice", ["read"], f'group = "g{number}"') for number in range(450))
+    apply(node, many, user="alice")
+    handover = TOPICS[:TOPICS.rindex("[[topic]]")] + '[[topic]]\nname = "new"\n' + bob + "# end"
+    apply(node, handover, "--prune", "--kind=topics,acls", user="alice")
+    expect({one["principal"] for one in ask(node, "acl", "list")["acls"]}, {"User:bob"}, "users")
+    expect(topics(node), ["new", "shop.old", "shop.orders"], "the topics, with the hidden one")
+
+
+def test_a_killed_run_and_a_lagging_broker(site, tmp_path):
+    nodes, file = site.cluster, tmp_path / "cluster.toml"
+    names = [f"t{number:03}" for number in range(20)]
+    acls = "".join(acl("app", ["read"], f'group = "g{number}"') for number in range(2_000))
+    entries = "".join(f'[[topic]]\nname = "{name}"\nconfigs.segment.ms = 1\n' for name in names)
+    file.write_text(entries + acls)
+    with subprocess.Popen(nodes[0].command("apply", file), stdout=subprocess.DEVNULL) as process:
+        eventually(lambda: bool(ask(nodes[0], "acl", "list")["acls"]), True, "the first ACLs")
+        process.kill()
+    run(nodes[0], "apply", file)
+    for node in nodes:
+        expect(run(node, "apply", file, "--dry-run").stdout, MATCHES, f"drift at {node.name}")
+    expect(topics(nodes[2]), names, "the topics")
+
+    leader = json.loads(nodes[0].attempt("cluster", "status", "-ojson").stdout)["quorum"]["leader"]
+    slow, other = (node for node in nodes if node.id != leader)
+    text = '[[quota]]\nuser = "app"\nproducer_byte_rate = 7\n'
+    slow.broker.send(signal.SIGSTOP)
+    try:
+        assert f"broker {slow.id} did not answer" in apply(other, text).stderr
+    finally:
+        slow.broker.send(signal.SIGCONT)
+    expect(apply(slow, text).stdout, MATCHES, "a run at the broker that has missed the change")
