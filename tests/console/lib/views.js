@@ -12,6 +12,7 @@ export const VIEWS = {
     ["node", "/nodes?id=1", "127.0.0.1"],
   ],
   mirrors: [["mirrors", "/mirrors", "No mirrors"]],
+  git: [["git", "/git", "Show difference"]],
   topics: [
     ["topics", "/topics", "customers"],
     ["topic", "/topics?name=orders", "Partitions"],

@@ -97,7 +97,9 @@ pub(super) fn run(arguments: &SetArguments) -> Result<(), Failure> {
 }
 
 /// Brokers store any name, as Kafka's do. So the command refuses one that looks like a slip.
-pub(crate) fn unknown_names<'a>(names: impl Iterator<Item = &'a str>) -> Result<Vec<&'a str>, String> {
+pub(crate) fn unknown_names<'a>(
+    names: impl Iterator<Item = &'a str>,
+) -> Result<Vec<&'a str>, String> {
     let checked = names.filter(|name| table::is_unknown(name)).map(|name| {
         table::nearest_broker(name).map_or(Ok(name), |meant| {
             Err(format!("there is no setting `{name}`; did you mean `{meant}`?"))

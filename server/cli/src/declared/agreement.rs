@@ -50,7 +50,12 @@ pub(super) struct Witnesses {
 }
 
 impl Witnesses {
-    fn read(&mut self, cluster: &mut Cluster, node: i32, interest: &Interest<'_>) -> Option<Actual> {
+    fn read(
+        &mut self,
+        cluster: &mut Cluster,
+        node: i32,
+        interest: &Interest<'_>,
+    ) -> Option<Actual> {
         if self.silent.contains(&node) {
             return None;
         }
@@ -73,8 +78,10 @@ impl Witnesses {
         let mut waiting = Waiting::new(PATIENCE);
         loop {
             let nodes = cluster.retrying(|cluster| Ok(cluster.brokers()?))?;
-            let plan_at = |node: &i32| Some((*node, planner(&self.read(cluster, *node, interest)?)));
-            let mut plans = nodes.iter().filter(|_| nodes.len() > 1).filter_map(plan_at).take(COMPARED);
+            let plan_at =
+                |node: &i32| Some((*node, planner(&self.read(cluster, *node, interest)?)));
+            let mut plans =
+                nodes.iter().filter(|_| nodes.len() > 1).filter_map(plan_at).take(COMPARED);
             let Some((first, plan)) = plans.next() else {
                 return Ok(planner(&cluster.retrying(|cluster| read(cluster.any()?, interest))?));
             };
@@ -92,13 +99,20 @@ impl Witnesses {
 
     /// Waits until each broker shows these steps, so that a second run finds nothing to do. They
     /// are committed, so a slow broker only causes a warning.
-    pub(super) fn await_steps(&mut self, cluster: &mut Cluster, steps: &[Step], planner: Planner<'_>) {
+    pub(super) fn await_steps(
+        &mut self,
+        cluster: &mut Cluster,
+        steps: &[Step],
+        planner: Planner<'_>,
+    ) {
         let interest = Interest { named: steps.iter().map(|step| &step.id).collect(), scope: None };
         let mut waiting = Waiting::new(PATIENCE);
-        for node in cluster.brokers().unwrap_or_default().into_iter().filter(|_| !steps.is_empty()) {
+        for node in cluster.brokers().unwrap_or_default().into_iter().filter(|_| !steps.is_empty())
+        {
             while let Some(actual) = self.read(cluster, node, &interest) {
                 let mut left = planner(&actual).steps.into_iter();
-                let Some(Step { id, .. }) = left.find(|step| interest.named.contains(&step.id)) else {
+                let Some(Step { id, .. }) = left.find(|step| interest.named.contains(&step.id))
+                else {
                     break;
                 };
                 progress::set(format_args!("waiting for broker {node} to apply the changes"));

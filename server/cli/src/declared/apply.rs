@@ -67,7 +67,8 @@ pub(crate) fn run(arguments: &ApplyArguments) -> Result<ExitCode, Failure> {
     wanted.entries.retain(|id, _| !arguments.skip.contains(&id.kind()));
     // An entry with a problem would look like one to delete.
     let scope = arguments.pruned_scope().filter(|_| problems.is_empty());
-    let pruning = scope.as_ref().map(|scope| Pruning { scope, allows_empty: arguments.allow_empty });
+    let pruning =
+        scope.as_ref().map(|scope| Pruning { scope, allows_empty: arguments.allow_empty });
     let planner = |actual: &Actual| plan(&wanted, actual, pruning);
     let interest = Interest { named: wanted.entries.keys().collect(), scope: scope.as_ref() };
     let mut witnesses = Witnesses::default();
@@ -104,7 +105,9 @@ pub(crate) fn run(arguments: &ApplyArguments) -> Result<ExitCode, Failure> {
         if asks { print(client.output, &report.summary()) } else { print(client.output, &report) };
     match printed {
         Err(failure) if !failure.is_closed_pipe() => Err(failure),
-        _ => Ok(if *dry_run && !plan.steps.is_empty() { NEGATIVE.into() } else { ExitCode::SUCCESS }),
+        _ => {
+            Ok(if *dry_run && !plan.steps.is_empty() { NEGATIVE.into() } else { ExitCode::SUCCESS })
+        }
     }
 }
 

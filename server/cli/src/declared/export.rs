@@ -23,7 +23,9 @@ pub(crate) struct ExportArguments {
     client: ClientArguments,
 }
 
-pub(crate) fn run(ExportArguments { scope, client }: &ExportArguments) -> Result<ExitCode, Failure> {
+pub(crate) fn run(
+    ExportArguments { scope, client }: &ExportArguments,
+) -> Result<ExitCode, Failure> {
     let mut cluster = connect(&client.bootstrap)?;
     let interest = Interest { named: BTreeSet::new(), scope: Some(scope) };
     let actual = cluster.retrying(|cluster| read(cluster.any()?, &interest))?;

@@ -99,7 +99,13 @@ impl<'a> Fields<'a> {
             let tables = match value {
                 DeValue::Table(table) => Some(vec![Fields::new(lines, line, table)]),
                 DeValue::Array(items) => (items.iter())
-                    .map(|it| Some(Fields::new(lines, lines.at(it.span().start), it.get_ref().as_table()?)))
+                    .map(|it| {
+                        Some(Fields::new(
+                            lines,
+                            lines.at(it.span().start),
+                            it.get_ref().as_table()?,
+                        ))
+                    })
                     .collect(),
                 _ => None,
             };

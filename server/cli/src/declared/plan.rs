@@ -55,7 +55,10 @@ pub(super) fn plan(wanted: &Wanted, actual: &Actual, pruning: Option<Pruning<'_>
     }
     for (kind, (line, why)) in &blocked {
         let (words, name) = (kind.words(), kind.name());
-        plan.fail(*line, format!("{words} cannot be applied: {why}; --skip {name} leaves them out"));
+        plan.fail(
+            *line,
+            format!("{words} cannot be applied: {why}; --skip {name} leaves them out"),
+        );
     }
     if let Some(pruning) = pruning {
         plan.prune(wanted, actual, pruning.scope);
@@ -176,7 +179,10 @@ impl Plan {
             let layout = found.topic.unwrap_or_default();
             let changes = if found.topic.is_some() { Vec::new() } else { unsettings(id, found) };
             if let Some(why) = &found.refusal {
-                self.fail(None, format!("{id} cannot be pruned, since its configs are unknown: {why}"));
+                self.fail(
+                    None,
+                    format!("{id} cannot be pruned, since its configs are unknown: {why}"),
+                );
             } else if is_mirrored(found) {
                 self.note(MIRRORED, id);
             } else if found.topic.is_some() && is_protected(found) {
@@ -215,7 +221,8 @@ impl Plan {
         }
         // Each prefix by itself, so that a wrong one is noticed beside a right one.
         let prefix_of = |id: &Id| {
-            let alone = |prefix: &String| Scope { kinds: Vec::new(), prefixes: vec![prefix.clone()] };
+            let alone =
+                |prefix: &String| Scope { kinds: Vec::new(), prefixes: vec![prefix.clone()] };
             pruning.scope.prefixes.iter().find(|prefix| alone(prefix).covers(id))
         };
         let in_scope = wanted.entries.keys().filter(|id| pruning.scope.covers(id));

@@ -71,8 +71,10 @@ pub(super) fn read(broker: &mut Connection, interest: &Interest<'_>) -> Result<A
             actual.gaps.insert(kind, gap(kind, failure)?);
         }
     }
-    let request =
-        DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() };
+    let request = DescribeClusterRequest {
+        include_cluster_authorized_operations: true,
+        ..Default::default()
+    };
     if broker.version::<DescribeClusterRequest>().is_ok() {
         let operations = broker.call(&request)?.cluster_authorized_operations;
         actual.is_alter_denied = is_denied(operations, Operation::Alter);
@@ -87,7 +89,9 @@ fn is_denied(authorized: i32, operation: Operation) -> bool {
 
 /// The gap that a failure leaves, unless the failure must end the command.
 fn gap(kind: Kind, failure: Failure) -> Result<Gap, Failure> {
-    use ErrorCode::{ClusterAuthorizationFailed, InvalidRequest, SecurityDisabled, UnsupportedVersion};
+    use ErrorCode::{
+        ClusterAuthorizationFailed, InvalidRequest, SecurityDisabled, UnsupportedVersion,
+    };
     let unsupported = || Gap::Unsupported(format!("the brokers have no {}", kind.words()));
     match failure {
         _ if kind == Kind::Topics => Err(failure),
@@ -145,7 +149,9 @@ fn topics(
 
 /// While a partition moves, metadata list its old and its new replicas together. This has the
 /// number that will be left, if the user may see that.
-fn target_sizes(broker: &mut Connection) -> Result<BTreeMap<String, BTreeMap<i32, usize>>, Failure> {
+fn target_sizes(
+    broker: &mut Connection,
+) -> Result<BTreeMap<String, BTreeMap<i32, usize>>, Failure> {
     if broker.version::<ListPartitionReassignmentsRequest>().is_err() {
         return Ok(BTreeMap::new());
     }
@@ -175,19 +181,26 @@ fn configs(broker: &mut Connection, ids: Vec<Id>, actual: &mut Actual) -> Result
         let mut results = BTreeMap::from_iter(results);
         for id in ids {
             let what = || format!("the configs of {id}");
-            let result = results.remove(id.name()).ok_or_else(|| Failure::NoAnswer { what: what() })?;
+            let result =
+                results.remove(id.name()).ok_or_else(|| Failure::NoAnswer { what: what() })?;
             match result.error_code {
                 // It was deleted a moment ago.
                 ErrorCode::UnknownTopicOrPartition => _ = actual.found.remove(id),
                 ErrorCode::TopicAuthorizationFailed | ErrorCode::GroupAuthorizationFailed => {
-                    let why = format!("{}; they need DESCRIBE_CONFIGS", refusal(result.error_code, None));
+                    let why =
+                        format!("{}; they need DESCRIBE_CONFIGS", refusal(result.error_code, None));
                     actual.found.entry(id.clone()).or_default().refusal = Some(why);
                 }
                 code => check(code, result.error_message, what)?,
             }
             for config in result.configs.into_iter().filter(|config| config.config_source == own) {
                 let value = config.value.filter(|_| !config.is_sensitive).map(String::from);
-                actual.found.entry(id.clone()).or_default().values.insert(config.name.into(), value);
+                actual
+                    .found
+                    .entry(id.clone())
+                    .or_default()
+                    .values
+                    .insert(config.name.into(), value);
             }
         }
     }

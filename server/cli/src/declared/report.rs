@@ -63,7 +63,9 @@ impl Row {
                 let factor = number("replication_factor", None, replication_factor.map(i32::from));
                 ("create", [number("partitions", None, partitions), factor])
             }
-            Action::Grow { from, to } => ("alter", [number("partitions", Some(from), Some(to)), None]),
+            Action::Grow { from, to } => {
+                ("alter", [number("partitions", Some(from), Some(to)), None])
+            }
             Action::Alter => ("alter", [None, None]),
             Action::Delete { .. } => ("delete", [None, None]),
         };
@@ -104,7 +106,8 @@ fn may_lose_records(step: &Step) -> bool {
 
 fn stakes_of(cluster: &mut Cluster, step: &Step) -> Result<Option<Stakes>, Failure> {
     let name = step.id.name();
-    let resource = if step.id == Id::Brokers { Resource::all_brokers() } else { Resource::topic(name) };
+    let resource =
+        if step.id == Id::Brokers { Resource::all_brokers() } else { Resource::topic(name) };
     if matches!(step.action, Action::Delete { .. }) {
         let (topic, configs) = (cluster.topic(name)?, cluster.configs(&resource)?);
         return Ok(Some(Stakes::of(cluster, &topic, &configs, Cut::Topic)));
@@ -121,13 +124,18 @@ fn stakes_of(cluster: &mut Cluster, step: &Step) -> Result<Option<Stakes>, Failu
 
 impl Report {
     pub(super) fn new(plan: &Plan, dry_run: bool) -> Report {
-        let notes = plan.notes.iter().map(|(remark, things)| format!("{remark}: {}", some_of(things)));
+        let notes =
+            plan.notes.iter().map(|(remark, things)| format!("{remark}: {}", some_of(things)));
         let changes = plan.steps.iter().map(Row::new).collect();
         Report { dry_run, changes, notes: notes.collect(), losses: Vec::new(), uncounted: 0 }
     }
 
     /// Adds the records that these steps would delete. Deletions of topics are counted first.
-    pub(super) fn count_losses(&mut self, cluster: &mut Cluster, steps: &[Step]) -> Result<(), Failure> {
+    pub(super) fn count_losses(
+        &mut self,
+        cluster: &mut Cluster,
+        steps: &[Step],
+    ) -> Result<(), Failure> {
         let mut risky = Vec::from_iter(steps.iter().filter(|step| may_lose_records(step)));
         risky.sort_by_key(|step| step.action == Action::Alter);
         self.uncounted = risky.len().saturating_sub(COUNTED);

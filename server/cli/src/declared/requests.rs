@@ -46,7 +46,9 @@ pub(super) fn send(
         }
         (Id::Acl(_), _) => return acls(cluster.any()?, steps).map(|()| passed()),
         (Id::Quota(_), _) => quotas(cluster.any()?, steps, validate_only)?,
-        (Id::Topic(_), Action::Create { .. }) => create(cluster.controller()?, steps, validate_only)?,
+        (Id::Topic(_), Action::Create { .. }) => {
+            create(cluster.controller()?, steps, validate_only)?
+        }
         (Id::Topic(_), Action::Grow { .. }) => grow(cluster.controller()?, steps, validate_only)?,
         (Id::Topic(_), Action::Delete { .. }) => delete(cluster.controller()?, steps)?,
         _ => configs(cluster.any()?, steps, validate_only)?,
@@ -59,7 +61,11 @@ pub(super) fn send(
 
 type Answers = BTreeMap<Id, Answer>;
 
-fn create(broker: &mut Connection, steps: &[&Step], validate_only: bool) -> Result<Answers, Failure> {
+fn create(
+    broker: &mut Connection,
+    steps: &[&Step],
+    validate_only: bool,
+) -> Result<Answers, Failure> {
     let config = |change: &Change| CreatableTopicConfig {
         name: change.name.as_str().into(),
         value: change.new.as_deref().map(Str::from),
@@ -103,7 +109,9 @@ fn delete(broker: &mut Connection, steps: &[&Step]) -> Result<Answers, Failure> 
                 by_id.insert(topic_id, &step.id);
                 request.topics.push(DeleteTopicState { name: None, topic_id });
             }
-            _ => request.topics.push(DeleteTopicState { name: Some(name), topic_id: Uuid::default() }),
+            _ => request
+                .topics
+                .push(DeleteTopicState { name: Some(name), topic_id: Uuid::default() }),
         }
     }
     let answers = broker.call(&request)?.responses.into_iter().filter_map(|result| {
@@ -114,7 +122,11 @@ fn delete(broker: &mut Connection, steps: &[&Step]) -> Result<Answers, Failure> 
     Ok(answers.collect())
 }
 
-fn configs(broker: &mut Connection, steps: &[&Step], validate_only: bool) -> Result<Answers, Failure> {
+fn configs(
+    broker: &mut Connection,
+    steps: &[&Step],
+    validate_only: bool,
+) -> Result<Answers, Failure> {
     let config = |change: &Change| AlterableConfig {
         name: change.name.as_str().into(),
         config_operation: change.new.as_ref().map_or(Operation::Delete, |_| Operation::Set) as i8,
@@ -135,7 +147,11 @@ fn configs(broker: &mut Connection, steps: &[&Step], validate_only: bool) -> Res
     Ok(answers.collect())
 }
 
-fn quotas(broker: &mut Connection, steps: &[&Step], validate_only: bool) -> Result<Answers, Failure> {
+fn quotas(
+    broker: &mut Connection,
+    steps: &[&Step],
+    validate_only: bool,
+) -> Result<Answers, Failure> {
     let operation = |change: &Change| OpData {
         key: change.name.as_str().into(),
         value: change.new.as_ref().and_then(|text| text.parse().ok()).unwrap_or_default(),
@@ -147,7 +163,10 @@ fn quotas(broker: &mut Connection, steps: &[&Step], validate_only: bool) -> Resu
             entity_type: kind.as_str().into(),
             entity_name: name.as_deref().map(Str::from),
         });
-        Some(EntryData { entity: parts.collect(), ops: step.changes.iter().map(operation).collect() })
+        Some(EntryData {
+            entity: parts.collect(),
+            ops: step.changes.iter().map(operation).collect(),
+        })
     };
     let entries = steps.iter().filter_map(entry).collect();
     let response = broker.call(&AlterClientQuotasRequest { entries, validate_only })?;

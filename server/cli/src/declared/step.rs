@@ -17,11 +17,19 @@ pub(super) struct Step {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Action {
     /// The numbers are a topic's, and `None` leaves them to the broker.
-    Create { partitions: Option<i32>, replication_factor: Option<i16> },
-    Grow { from: i32, to: i32 },
+    Create {
+        partitions: Option<i32>,
+        replication_factor: Option<i16>,
+    },
+    Grow {
+        from: i32,
+        to: i32,
+    },
     Alter,
     /// With its id, a topic that was created again meanwhile is not deleted.
-    Delete { topic_id: Uuid },
+    Delete {
+        topic_id: Uuid,
+    },
 }
 
 /// Of a config or a quota. `None` is not set.

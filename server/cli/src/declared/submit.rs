@@ -31,7 +31,9 @@ pub(super) struct Verdict {
 
 fn records(step: &Step) -> usize {
     let partitions = match (&step.id, step.action) {
-        (Id::Topic(_), Action::Create { partitions, .. }) => partitions.unwrap_or(UNKNOWN_PARTITIONS),
+        (Id::Topic(_), Action::Create { partitions, .. }) => {
+            partitions.unwrap_or(UNKNOWN_PARTITIONS)
+        }
         (_, Action::Grow { from, to }) => to - from,
         _ => 0,
     };
@@ -46,7 +48,9 @@ pub(super) fn batches(steps: &[Step]) -> Vec<Vec<&Step>> {
     for step in steps {
         sum += records(step);
         let fits = |batch: &&mut Vec<&Step>| {
-            batch[0].phase() == step.phase() && batch.len() < RESOURCES_PER_REQUEST && sum <= RECORDS
+            batch[0].phase() == step.phase()
+                && batch.len() < RESOURCES_PER_REQUEST
+                && sum <= RECORDS
         };
         match batches.last_mut().filter(fits) {
             Some(batch) => batch.push(step),
@@ -134,7 +138,11 @@ pub(super) fn check(cluster: &mut Cluster, steps: &[Step]) -> Result<Verdict, Fa
 
 /// Performs steps in their order, and counts them in `done`. It stops after a batch with a refusal,
 /// so that nothing is deleted unless all before it has worked.
-pub(super) fn perform(cluster: &mut Cluster, steps: &[Step], done: &mut usize) -> Result<(), Failure> {
+pub(super) fn perform(
+    cluster: &mut Cluster,
+    steps: &[Step],
+    done: &mut usize,
+) -> Result<(), Failure> {
     for batch in batches(steps) {
         if embedded::is_cancelled() {
             return Err(Failure::Declined("the run was stopped".to_owned()));

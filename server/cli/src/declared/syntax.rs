@@ -65,7 +65,8 @@ pub(super) fn other_format(text: &str) -> Option<&'static str> {
     let mut lines = text.lines().map(str::trim).filter(is_content);
     let (first, second) = (lines.next()?, lines.next().unwrap_or_default());
     let has_colon = first.split_once(':').is_some_and(|(key, _)| !key.contains(['=', '[']));
-    if first.starts_with('{') || first.starts_with("[{") || first == "[" && second.starts_with('{') {
+    if first.starts_with('{') || first.starts_with("[{") || first == "[" && second.starts_with('{')
+    {
         Some("JSON")
     } else if first.starts_with("<?xml") {
         Some("XML")

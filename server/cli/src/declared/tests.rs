@@ -42,7 +42,8 @@ fn pruned(file: &str, cluster: &Actual, scope: &Scope) -> Plan {
 
 /// The problems, or else the difference, on one line.
 fn words(plan: &Plan) -> String {
-    let problems = plan.problems.iter().map(|it| format!("{}: {} ", it.line.unwrap_or(0), it.message));
+    let problems =
+        plan.problems.iter().map(|it| format!("{}: {} ", it.line.unwrap_or(0), it.message));
     let text = Some(String::from_iter(problems)).filter(|text| !text.is_empty());
     let text = text.unwrap_or_else(|| Report::new(plan, true).details());
     Vec::from_iter(text.split_whitespace()).join(" ")
@@ -60,8 +61,12 @@ fn every_spelling_of_a_config_is_read() {
         "configs.retention.ms = 0x3e8;configs.'cleanup.policy' = ['compact', 'delete']",
         "configs = { retention.ms = '1000', cleanup = { policy = 'compact,delete' } }",
     ] {
-        let plan = plan(&wanted(&format!("[[topic]];name='t';{configs}")), &Actual::default(), None);
-        assert_eq!(words(&plan), "+ topic `t` + cleanup.policy = compact,delete + retention.ms = 1s");
+        let plan =
+            plan(&wanted(&format!("[[topic]];name='t';{configs}")), &Actual::default(), None);
+        assert_eq!(
+            words(&plan),
+            "+ topic `t` + cleanup.policy = compact,delete + retention.ms = 1s"
+        );
     }
 }
 
@@ -177,7 +182,11 @@ fn a_doubtful_file_prunes_nothing() {
         (entry, &topics, "0: the file may be cut short"),
         (&format!("# end;{entry}"), &topics, "0: the file may be cut short"),
         (&format!("[[incomplete]];{whole}"), &topics, "1: the file is an incomplete export"),
-        (&format!("[[scope]];prefixes=['a.'];{whole}"), &topics, "1: --prune would delete topic `b"),
+        (
+            &format!("[[scope]];prefixes=['a.'];{whole}"),
+            &topics,
+            "1: --prune would delete topic `b",
+        ),
         (&whole, &scope(&[Kind::Topics, Kind::Acls], &[]), "0: the file has no ACLs"),
         (&whole, &scope(&[Kind::Topics], &["a.", "b."]), "0: the file has no topics with the"),
         (&whole, &scope(&[Kind::Groups], &[]), "0: group configs cannot be pruned: old"),

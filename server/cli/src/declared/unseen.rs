@@ -30,14 +30,18 @@ pub(super) fn topics(broker: &mut Connection, scope: &Scope) -> Result<Option<St
         acls => acls?,
     };
     for names in Vec::from_iter(probes(&acls, scope)).chunks(NAMES_PER_REQUEST) {
-        let topic =
-            |name: &String| MetadataRequestTopic { name: Some((&**name).into()), ..Default::default() };
+        let topic = |name: &String| MetadataRequestTopic {
+            name: Some((&**name).into()),
+            ..Default::default()
+        };
         let topics = Some(names.iter().map(topic).collect());
         let request =
             MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() };
         let found = broker.call(&request)?.topics;
         if found.iter().any(|topic| topic.error_code == ErrorCode::TopicAuthorizationFailed) {
-            return Ok(Some("topics may be missing: you lack the right DESCRIBE on some".to_owned()));
+            return Ok(Some(
+                "topics may be missing: you lack the right DESCRIBE on some".to_owned(),
+            ));
         }
     }
     Ok(None)

@@ -5,9 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
 use corelog_client::escape::needs_escape;
-use corelog_core::acl::{
-    Acl, Operation, PatternType, Permission, ResourceType, WILDCARD,
-};
+use corelog_core::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use serde::ser::{Serialize, SerializeMap, Serializer};
 use serde_json::{Number, Value};
 
@@ -57,7 +55,8 @@ impl Document {
                 document.incomplete.push(format!("the {} are missing: {why}", kind.words()));
             }
         }
-        let (mut acls, mut refused) = (BTreeMap::<_, Vec<&Acl>>::new(), BTreeMap::<_, Vec<_>>::new());
+        let (mut acls, mut refused) =
+            (BTreeMap::<_, Vec<&Acl>>::new(), BTreeMap::<_, Vec<_>>::new());
         for (id, found) in &actual.found {
             if let Some(why) = &found.refusal {
                 refused.entry(why).or_default().push(id);
@@ -73,7 +72,8 @@ impl Document {
         document.entries.insert(Kind::Acls, acls.values().map(|same| acl_section(same)).collect());
         for (why, ids) in refused {
             let more = Some(ids.len() - 1).filter(|more| *more > 0);
-            let more = more.map(|more| format!(" and {}", counted(more, "other"))).unwrap_or_default();
+            let more =
+                more.map(|more| format!(" and {}", counted(more, "other"))).unwrap_or_default();
             document.incomplete.push(format!("the configs of {}{more} are missing: {why}", ids[0]));
         }
         document
@@ -98,7 +98,9 @@ impl Document {
                 section.with("name", id.name()).with_flag("verbatim", group_flaw(name).is_some())
             }
             (Id::Quota(entity), _) => match entity_section(entity) {
-                Some(named) => section.configs.into_iter().fold(named, |all, (k, v)| all.with(&k, v)),
+                Some(named) => {
+                    section.configs.into_iter().fold(named, |all, (k, v)| all.with(&k, v))
+                }
                 None => return self.incomplete.push(format!("the {id} is of an unknown type")),
             },
             _ => section,
@@ -203,7 +205,11 @@ impl fmt::Display for Document {
             let kinds = Vec::from_iter(self.scope.kinds.iter().map(|kind| kind.name().to_owned()));
             let lists = [("kinds", kinds), ("prefixes", self.scope.prefixes.clone())].into_iter();
             let lists = lists.filter(|(_, list)| !list.is_empty());
-            write_section(f, "scope", &lists.fold(Section::default(), |all, (k, v)| all.with(k, v)))?;
+            write_section(
+                f,
+                "scope",
+                &lists.fold(Section::default(), |all, (k, v)| all.with(k, v)),
+            )?;
         }
         for (kind, sections) in &self.entries {
             let singular = kind.name().trim_end_matches('s');
