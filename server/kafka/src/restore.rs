@@ -20,8 +20,8 @@ pub(crate) async fn answer(mut call: Call, order: Bytes) -> Result<Answer, Close
     if let Some(restore) = call.broker.monitor.restore.get() {
         let host = host_text(call.client.peer.ip().to_canonical());
         match restore(&order, access.principal(), host, &allows) {
-            Some((answer, audited)) => {
-                audited.into_iter().for_each(|line| access.audit_change(line));
+            Some((answer, change)) => {
+                call.record_changes(Vec::from_iter(change)).await;
                 response.restore = Some(answer);
             }
             None => response.error_code = ErrorCode::ClusterAuthorizationFailed,

@@ -5,6 +5,7 @@ use bytes::Bytes;
 use corelog_core::acl::Operation;
 use corelog_core::id::LeaderEpoch;
 use corelog_core::io::request::{AppendError, MetadataError, Reply};
+use corelog_core::metadata::changes::{Action, Change, Kind};
 use corelog_core::metadata::tiering::TieringCommand;
 use corelog_core::metadata::{Command, Outcome, Refusal};
 use corelog_core::tiered;
@@ -84,6 +85,10 @@ async fn perform(call: &Call, command: TieringCommand) -> Result<Str, ErrorCode>
     {
         return Ok("the topic is not tiered".into());
     }
+    let topic = match &command {
+        TieringCommand::Hold(all) => all.first().and_then(|it| image.topic_by_id(it.partition.topic)),
+        _ => None,
+    };
     let verdict = match call.change_metadata(Command::Tiering(command)).await {
         Reply::Metadata(Ok(outcome)) => verdict(Ok(outcome)),
         Reply::Metadata(Err(MetadataError::Unwritten(AppendError::Busy))) => {
@@ -96,7 +101,9 @@ async fn perform(call: &Call, command: TieringCommand) -> Result<Str, ErrorCode>
         _ => return Err(ErrorCode::UnknownServerError),
     };
     if reclaimed > 0 && verdict.is_empty() {
-        call.access().audit_change(format_args!("reclaimed {reclaimed} tiered partitions"));
+        let name = topic.map_or("", |topic| &topic.name);
+        let summary = format!("reclaimed {reclaimed} tiered partitions");
+        call.record_changes(vec![Change::new(Kind::Restore, Action::Altered, name, summary)]).await;
     }
     Ok(verdict)
 }

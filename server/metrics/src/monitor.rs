@@ -20,6 +20,7 @@ use corelog_core::group::request::TopicOffsets;
 use corelog_core::id::{Instant, Now, ShardId, TopicId};
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::metadata::Image;
+use corelog_core::metadata::changes::Change;
 use corelog_core::quorum::request::ControllerStatus;
 use corelog_drive::{Identity, Ready, Stop, Usage};
 use corelog_security::principal::Principal;
@@ -142,10 +143,10 @@ pub struct Snapshot {
 pub type ControllerSource =
     Arc<dyn Fn() -> Pin<Box<dyn Future<Output = Option<ControllerStatus>> + Send>> + Send + Sync>;
 
-/// Answers the order of a restore from a principal at a host, and never blocks. Also returns a line
-/// for the audit log. The last argument decides rights on the cluster; `None` is a denial.
+/// Answers the order of a restore from a principal at a host, and never blocks. Also returns the
+/// change, if any. The last argument decides rights on the cluster; `None` is a denial.
 pub type RestoreOrders = Box<
-    dyn Fn(&[u8], &Principal, String, &dyn Fn(Operation) -> bool) -> Option<(Bytes, Option<String>)>
+    dyn Fn(&[u8], &Principal, String, &dyn Fn(Operation) -> bool) -> Option<(Bytes, Option<Change>)>
         + Send
         + Sync,
 >;

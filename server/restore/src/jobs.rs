@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
 use corelog_metadata::acl::Operation;
+use corelog_metadata::metadata::changes::Change;
 use tokio::runtime;
 use tokio::sync::{Semaphore, watch};
 
@@ -51,14 +52,14 @@ impl Jobs {
         Jobs { host, memory, recent: Mutex::default() }
     }
 
-    /// Answers an order without waiting, and returns a line for the audit log if a change begins.
+    /// Answers an order without waiting, and returns the change that begins, if any.
     /// `None` if the operator lacks a right on the cluster, which `allows` decides.
     pub fn answer(
         &self,
         order: &[u8],
         operator: Operator,
         allows: &dyn Fn(Operation) -> bool,
-    ) -> Option<(Bytes, Option<String>)> {
+    ) -> Option<(Bytes, Option<Change>)> {
         let order = serde_json::from_slice::<Order>(&order[..order.len().min(ORDER_BYTES)]).ok();
         let rights = order.as_ref().map_or_else(|| Order::default().rights(), Order::rights);
         if !rights.iter().all(|right| allows(*right)) {
@@ -72,10 +73,10 @@ impl Jobs {
         if let Some(answer) = recent.answer(&order) {
             return Some((answer, None));
         }
-        let line = order.audit_line();
+        let change = order.change();
         let id = recent.unheard(&order).unwrap_or(order.id);
         recent.push(self.start(order, id, operator));
-        Some((encode::<()>(&Answer::Working(Progress::default())), line))
+        Some((encode::<()>(&Answer::Working(Progress::default())), change))
     }
 
     /// The job works under `id`, by which it recognizes what it has completed before.

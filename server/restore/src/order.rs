@@ -1,6 +1,7 @@
 //! What a command asks of a broker, as JSON.
 
 use corelog_metadata::acl::Operation;
+use corelog_metadata::metadata::changes::{Action, Change, Kind};
 use serde::{Deserialize, Serialize};
 
 use crate::listing::PurgeOrder;
@@ -113,6 +114,17 @@ impl Order {
             // The command gives them to the registry.
             Task::Subjects(_) => Lane::Read,
         }
+    }
+
+    /// For the list of changes; `None` if it changes nothing.
+    pub(crate) fn change(&self) -> Option<Change> {
+        let (action, name) = match &self.task {
+            Task::Purge(purge) => (Action::Deleted, purge.name.as_deref().unwrap_or_default()),
+            Task::Topic(topic) => (Action::Created, &*topic.name),
+            Task::Group(group) => (Action::Altered, &*group.name),
+            _ => (Action::Altered, ""),
+        };
+        Some(Change::new(Kind::Restore, action, name, self.audit_line()?))
     }
 
     /// What the audit log says of it; `None` if it changes nothing.

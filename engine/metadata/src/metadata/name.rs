@@ -84,6 +84,13 @@ pub fn is_internal(name: &str) -> bool {
     INTERNAL.contains(&name)
 }
 
+/// The topic resource whose ACLs apply to a subject of the schema registry.
+#[must_use]
+pub fn of_subject(subject: &str) -> &str {
+    let topic = subject.strip_suffix("-value").or_else(|| subject.strip_suffix("-key"));
+    topic.filter(|topic| !topic.is_empty()).unwrap_or(subject)
+}
+
 /// Whether `name` can collide with another: names of metrics spell `.` as `_`.
 pub(super) fn can_collide(name: &str) -> bool {
     name.contains(['.', '_'])

@@ -7,13 +7,16 @@ use std::time::{Duration, Instant};
 
 use corelog_config::broker::Config;
 use corelog_core::acl::{CLUSTER, Operation, Policy, ResourceType, Subject, host_text};
+use corelog_core::id::Timestamp;
+use corelog_core::metadata::changes::Author;
 use corelog_http::Access;
-use corelog_kafka::{Actor, LocalListener, RegistryQuotas, audit_service_denial};
+use corelog_kafka::{Actor, LocalListener, RegistryQuotas, audit_service_denial, record_service_changes};
 use corelog_metrics::monitor::Monitor;
+use corelog_security::clock::now_ms;
 use corelog_security::principal::Principal;
 use corelog_security::sasl::HttpLogin;
 
-use super::messages::{Answer, Api, CallerName, Member, Question};
+use super::messages::{Answer, Api, CallerName, Member, Question, ServiceChange};
 use super::ports::Port;
 use crate::control;
 
@@ -93,6 +96,13 @@ impl Answers {
             Some(decision.is_allowed())
         };
         rights.iter().map(decide).collect()
+    }
+
+    pub(super) fn record(&self, api: Api, (member, address): CallerName, change: ServiceChange) {
+        let (host, api) = (address.to_canonical().to_string(), api.name().to_owned());
+        let author = Author { principal: member.principal, host, client_id: String::new(), api };
+        let changes = Vec::from_iter(change.decode());
+        record_service_changes(&self.monitor, author, Timestamp(now_ms()), changes);
     }
 
     /// Hands a socket to a shard. A malformed caller closes the socket.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use corelog_config::services::RegistrySettings;
+use corelog_core::metadata::changes::{self, Action, Field, Kind};
 use corelog_mirror::catalog::Change;
 use corelog_mirror::report;
 use corelog_security::groups::Groups;
@@ -153,6 +154,8 @@ pub(super) enum ToBroker {
     Question(u64, Question),
     /// For the audit log.
     Change(Api, CallerName, String),
+    /// For the list of changes and the audit log.
+    Record(Api, CallerName, ServiceChange),
     /// Whether the registry's memory is a fault, the problem, and the remedy.
     RegistryFinding(Option<(bool, String, String)>),
     /// With one end of a socket pair. Without a caller the connection acts for the node.
@@ -201,6 +204,31 @@ impl Member {
 
 /// A caller and its address.
 pub(super) type CallerName = (Member, IpAddr);
+
+/// A change that a service has made, with its kind and action by name.
+#[derive(Serialize, Deserialize)]
+pub(super) struct ServiceChange {
+    kind: String,
+    action: String,
+    name: String,
+    summary: String,
+    fields: Vec<(String, Option<String>, Option<String>)>,
+}
+
+impl ServiceChange {
+    pub(super) fn encode(change: changes::Change) -> ServiceChange {
+        let changes::Change { kind, action, name, summary, fields } = change;
+        let fields = fields.into_iter().map(|Field { name, old, new }| (name, old, new)).collect();
+        let (kind, action) = (kind.name().to_owned(), action.name().to_owned());
+        ServiceChange { kind, action, name, summary, fields }
+    }
+
+    pub(super) fn decode(self) -> Option<changes::Change> {
+        let (kind, action) = (Kind::parse(&self.kind)?, Action::parse(&self.action)?);
+        let fields = self.fields.into_iter().map(|(name, old, new)| Field { name, old, new });
+        Some(changes::Change::new(kind, action, self.name, self.summary).with(fields))
+    }
+}
 
 #[derive(Serialize, Deserialize)]
 pub(super) enum Question {

@@ -292,6 +292,7 @@ impl Supervisor {
                 ToBroker::Change(api, (member, address), what) => {
                     audit_service_change(api.name(), (&member.principal, address), &what);
                 }
+                ToBroker::Record(api, caller, change) => self.answers.record(api, caller, change),
                 ToBroker::RegistryFinding(parts) => {
                     self.of_registry.send_replace(parts.map(|(is_fault, problem, remedy)| {
                         Finding {

@@ -8,6 +8,7 @@ use corelog_core::id::DirectoryIndex;
 use corelog_core::io::request::Move;
 use corelog_core::log::ReadError;
 use corelog_core::metadata::Image;
+use corelog_core::metadata::changes::{Action, Change, Field, Kind};
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::alter_replica_log_dirs::{
@@ -21,6 +22,7 @@ use crate::api::Handler;
 use crate::authorization::Denial;
 use crate::broker::Directory;
 use crate::call::Call;
+use crate::change_batch::ChangeBatch;
 use crate::{topics, translate};
 
 /// By topic and partition: its move, or why there is none.
@@ -38,26 +40,38 @@ impl Handler for AlterReplicaLogDirsRequest {
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         call.begin_change();
-        let (access, broker, charge) = (call.access(), call.broker.clone(), call.charge);
+        let (broker, mut batch) = (call.broker.clone(), ChangeBatch::new(&call));
         let (directories, image) = (broker.directories().await, broker.image());
         let decide = move || {
             let plan = plan(&self, &image, &directories);
-            (plan.values().flatten().copied().collect(), plan, charge)
+            let moves: Vec<Move> = plan.values().flatten().copied().collect();
+            let partitions = Vec::from_iter(moves.iter().map(|one| one.partition));
+            (moves, partitions, plan, directories)
         };
-        let (moves, plan, charge) = broker.shard.offload(decide).await;
+        let (call, (moves, partitions, plan, directories)) = call.offload(decide).await;
+        let (logs, id) = (broker.describe(&partitions).await, broker.id());
         let noted = broker.begin_moves(moves).await;
         let finish = move || {
-            let response = response(plan, noted);
-            for topic in &response.results {
-                for moved in topic.partitions.iter().filter(|one| one.error_code == ErrorCode::None)
-                {
-                    let (name, index) = (&topic.topic_name, moved.partition_index);
-                    access.audit_change(format_args!("moves {name}-{index} to another directory"));
+            let path = |index| {
+                let directory = directories.iter().find(|one| one.online == Some(index))?;
+                Some(directory.path.display())
+            };
+            let planned = plan.iter().filter_map(|(place, one)| Some((place, one.ok()?.to)));
+            for ((((name, index), to), log), result) in planned.zip(logs).zip(&noted) {
+                if result.is_ok() {
+                    let from = log.ok().and_then(|log| path(log.directory));
+                    let field = format!("partition {index} on broker {id}");
+                    let summary = format!("moves {name}-{index} to another directory");
+                    let change = Change::new(Kind::Directory, Action::Altered, name, summary);
+                    batch.push(change.with([Field::new(field, from, path(to))]));
                 }
             }
-            response
+            drop(partitions);
+            (response(plan, noted), batch)
         };
-        Call { charge, ..call }.respond_offloaded(finish).await
+        let (call, (response, batch)) = call.offload(finish).await;
+        batch.record(&call).await;
+        call.respond_offloaded(move || response).await
     }
 }
 

@@ -7,6 +7,7 @@ use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::group::request::{ShareReply, ShareRequest};
 use corelog_core::id::{Offset, TopicPartition};
 use corelog_core::metadata::Topic;
+use corelog_core::metadata::changes::{Action, Field};
 use corelog_core::share::state::StateError;
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
@@ -19,7 +20,9 @@ use corelog_wire::uuid::Uuid;
 use crate::api::Handler;
 use crate::authorization::Denial;
 use crate::call::Call;
+use crate::change_batch::ChangeBatch;
 use crate::cost::{ElementLimit, ONE_STEP};
+use crate::offset_changes::{self, OldOffsets};
 use crate::translate::{self, ApiError};
 use crate::{mirror_rules, share_groups, share_state, topics};
 
@@ -71,6 +74,7 @@ async fn alter(
         }
         found.push((wanted, topic));
     }
+    let old = OldOffsets::starts(broker, group, starts.keys().copied()).await;
     call.begin_change();
     share_state::ensure_topic(broker).await;
     let reply = share_groups::ask(broker, group, ShareRequest::AlterOffsets(starts)).await?;
@@ -79,17 +83,37 @@ async fn alter(
     };
     // As in Kafka, the topics that were refused come first.
     found.sort_by_key(|(_, topic)| topic.is_ok());
-    let mut responses = Vec::with_capacity(found.len());
+    let (mut responses, mut batch) = (Vec::with_capacity(found.len()), ChangeBatch::new(call));
     for (wanted, topic) in found {
         broker.shard.yield_if_needed().await;
         let response = topic_response(call, wanted, topic, &failures).await;
         if response.partitions.iter().any(|one| one.error_code == ErrorCode::None) {
-            let topic = &wanted.topic_name;
-            access.audit_change(format_args!("set offsets of share group {group} for {topic}"));
+            let (group, topic) = (("share group", group), &*wanted.topic_name);
+            let fields = changed(call, wanted, &response, &old).await;
+            offset_changes::push(&mut batch, Action::Altered, group, topic, fields);
         }
         responses.push(response);
     }
+    batch.record(call).await;
     Ok(responses)
+}
+
+/// The start offsets of a topic that have changed.
+async fn changed(
+    call: &Call,
+    wanted: &AlterShareTopic,
+    response: &AlteredShareTopic,
+    old: &OldOffsets,
+) -> Vec<Field> {
+    let (topic, mut fields) = (&*wanted.topic_name, Vec::new());
+    for (one, result) in wanted.partitions.iter().zip(&response.partitions) {
+        call.broker.shard.yield_if_needed().await;
+        let (old, new) = (old.get(topic, one.partition_index), Some(one.start_offset));
+        if result.error_code == ErrorCode::None && old != new {
+            fields.push(offset_changes::field(topic, one.partition_index, old, new));
+        }
+    }
+    fields
 }
 
 async fn topic_response(

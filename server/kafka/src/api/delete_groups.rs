@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::group::redrive;
 use corelog_core::group::request::{GroupError, Reply, Request};
+use corelog_core::metadata::changes::{Action, Change, Kind};
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_groups::{
@@ -15,26 +16,37 @@ use corelog_wire::text::Str;
 use crate::api::Handler;
 use crate::broker::{AT_ONCE, Broker};
 use crate::call::Call;
+use crate::change_batch::ChangeBatch;
+use crate::offset_changes::OldOffsets;
 use crate::{groups, mirror_rules, translate};
 
 impl Handler for DeleteGroupsRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
         let (broker, access) = (&call.broker, call.access());
         let names = distinct(broker, self.groups_names).await;
-        let mut results = Vec::with_capacity(names.len());
+        let (mut results, mut batch) = (Vec::with_capacity(names.len()), ChangeBatch::new(&call));
         call.begin_change();
         // A thousand at a time, which bounds the number of open requests.
         for names in names.chunks(AT_ONCE) {
-            let question = |name: &Str| Request::Delete((**name).into());
-            let ask = |name: &Str| {
+            let (mut allowed, mut kept) = (Vec::with_capacity(names.len()), 0);
+            for name in names {
+                broker.shard.yield_if_needed().await;
                 let is_allowed = access.allows(Operation::Delete, ResourceType::Group, name)
                     && mirror_rules::check_group(&call, name).is_ok();
-                is_allowed.then(|| groups::ask(broker, name, question(name)))
+                let mut old = OldOffsets::default();
+                if is_allowed && batch.is_listed() && kept < OldOffsets::MOST {
+                    old = OldOffsets::all(broker, name).await;
+                    kept += old.count();
+                }
+                allowed.push(is_allowed.then_some(old));
+            }
+            let ask = |(name, old): (&Str, Option<OldOffsets>)| {
+                old.map(|old| (old, groups::ask(broker, name, Request::Delete((**name).into()))))
             };
-            let pending: Vec<_> = names.iter().map(ask).collect();
+            let pending: Vec<_> = names.iter().zip(allowed).map(ask).collect();
             for (group_id, pending) in names.iter().cloned().zip(pending) {
                 broker.shard.yield_if_needed().await;
-                let Some(pending) = pending else {
+                let Some((old, pending)) = pending else {
                     results.push(outcome(group_id, ErrorCode::GroupAuthorizationFailed));
                     continue;
                 };
@@ -44,12 +56,15 @@ impl Handler for DeleteGroupsRequest {
                     Err(error) => Err(error),
                 };
                 if result.is_ok() {
-                    access.audit_change(format_args!("deleted group {group_id}"));
+                    let summary = format!("deleted group {group_id}");
+                    let change = Change::new(Kind::Group, Action::Deleted, &group_id, summary);
+                    batch.push(change.with(old.take_all(broker).await));
                 }
                 results.push(outcome(group_id, translate::group_result(result)));
             }
         }
         broker.shard.free(names).await;
+        batch.record(&call).await;
         call.respond(DeleteGroupsResponse { results, ..DeleteGroupsResponse::default() }).await
     }
 }

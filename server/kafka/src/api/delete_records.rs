@@ -17,6 +17,7 @@ use corelog_wire::uuid::Uuid;
 
 use crate::api::Handler;
 use crate::call::Call;
+use crate::deleted_records::DeletedRecords;
 use crate::limits::Limit;
 use crate::mirrored::is_copier;
 use crate::protection::keeps_records;
@@ -52,6 +53,7 @@ impl Handler for DeleteRecordsRequest {
             true => (CLUSTER_WAIT_MS, "the disk and the followers"),
             false => (DISK_WAIT_MS, "the disk"),
         };
+        let deleted = DeletedRecords::before(&call, &deletions).await;
         let timeout = self.timeout_ms.max(least_ms) as u64;
         let deadline = broker.shard.now().instant.plus_ms(timeout);
         call.begin_change();
@@ -61,7 +63,7 @@ impl Handler for DeleteRecordsRequest {
                 format_args!("a deletion is not durable after {timeout} ms; check {suspects}");
             call.log_limit(Limit::DeleteRecordsWait, why);
         }
-        draft.fill(&call, results).await;
+        draft.fill(&call, results, deleted).await;
         call.respond(draft.response).await
     }
 }
@@ -148,36 +150,32 @@ fn deletion(
 }
 
 impl DeleteRecordsDraft {
-    async fn fill(&mut self, call: &Call, results: Vec<Option<Result<Offset, ReadError>>>) {
-        let (broker, access) = (&call.broker, call.access());
-        for ((topic, partition, range), result) in self.places.iter().zip(results) {
-            broker.shard.yield_if_needed().await;
+    async fn fill(
+        &mut self,
+        call: &Call,
+        results: Vec<Option<Result<Offset, ReadError>>>,
+        mut deleted: DeletedRecords<'_>,
+    ) {
+        for (nth, ((topic, partition, range), result)) in self.places.iter().zip(results).enumerate()
+        {
+            call.broker.shard.yield_if_needed().await;
             let DeleteRecordsTopicResult { name, partitions } = &mut self.response.topics[*topic];
             let answer = &mut partitions[*partition];
-            let index = answer.partition_index;
+            let place = (&*name, answer.partition_index);
             match result {
                 Some(Ok(_)) if matches!(range, DeletedRange::UnmirroredCheck(_)) => {}
-                Some(Ok(Offset(end))) if matches!(range, DeletedRange::Unmirrored(_)) => {
-                    answer.low_watermark = end;
-                    access.audit_change(format_args!("set aside {name}-{index} from {end} on"));
-                }
-                Some(Ok(Offset(count))) if *range == DeletedRange::Damaged => {
-                    answer.low_watermark = count;
-                    access.audit_change(format_args!(
-                        "dropped {count} damaged offsets of {name}-{index}"
-                    ));
-                }
-                Some(Ok(Offset(start))) => {
-                    answer.low_watermark = start;
-                    access.audit_change(format_args!("deleted {name}-{index} before {start}"));
+                Some(Ok(Offset(offset))) => {
+                    answer.low_watermark = offset;
+                    deleted.add(nth, place, *range, Some(offset));
                 }
                 Some(Err(error)) => answer.error_code = translate::read(error),
                 None => {
                     answer.error_code = ErrorCode::RequestTimedOut;
-                    access.audit_change(format_args!("began to delete records of {name}-{index}"));
+                    deleted.add(nth, place, *range, None);
                 }
             }
         }
+        deleted.record().await;
     }
 }
 

@@ -2,6 +2,8 @@
 
 use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::group::request::{ShareReply, ShareRequest};
+use corelog_core::id::{PartitionIndex, TopicPartition};
+use corelog_core::metadata::changes::Action;
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_share_group_offsets::{
@@ -13,7 +15,9 @@ use corelog_wire::uuid::Uuid;
 use crate::api::Handler;
 use crate::authorization::Denial;
 use crate::call::Call;
+use crate::change_batch::ChangeBatch;
 use crate::cost::{ElementLimit, ONE_STEP};
+use crate::offset_changes::{self, OldOffsets};
 use crate::translate::{self, ApiError};
 use crate::{mirror_rules, share_groups};
 
@@ -57,6 +61,11 @@ async fn delete(
             false => responses.push(failed(name, ErrorCode::TopicAuthorizationFailed)),
         }
     }
+    let topics = allowed.iter().filter_map(|(id, _)| image.topic_by_id((*id)?));
+    let partitions = topics.flat_map(|topic| {
+        (0..topic.partitions).map(|at| TopicPartition { topic: topic.id, index: PartitionIndex(at) })
+    });
+    let mut old = OldOffsets::starts(broker, group, partitions).await;
     call.begin_change();
     let ids = allowed.iter().filter_map(|(id, _)| *id).collect();
     let reply = share_groups::ask_existing(broker, group, ShareRequest::DeleteOffsets(ids)).await?;
@@ -64,15 +73,14 @@ async fn delete(
         return Err(ErrorCode::UnknownServerError.into());
     };
     // As in Kafka, the denied topics come first, and those that have failed last.
-    let mut failures = Vec::new();
+    let (mut failures, mut batch) = (Vec::new(), ChangeBatch::new(call));
     for (id, topic_name) in allowed {
         broker.shard.yield_if_needed().await;
         let topic_id = id.map_or(Uuid::ZERO, |id| Uuid(id.0));
         match id.map(|id| results.get(&id)) {
             Some(Some(Ok(()))) => {
-                access.audit_change(format_args!(
-                    "deleted offsets of share group {group} for {topic_name}"
-                ));
+                let (group, fields) = (("share group", group), old.take(broker, &topic_name).await);
+                offset_changes::push(&mut batch, Action::Deleted, group, &topic_name, fields);
                 responses.push(DeletedShareTopic { topic_name, topic_id, ..Default::default() });
             }
             Some(Some(Err(error))) => {
@@ -86,6 +94,7 @@ async fn delete(
             None => failures.push(failed(topic_name, ErrorCode::UnknownTopicOrPartition)),
         }
     }
+    batch.record(call).await;
     responses.append(&mut failures);
     Ok(responses)
 }

@@ -78,7 +78,7 @@ impl Handler for DescribeLogDirsRequest {
         },
     };
 
-    /// A request for queues, usage or a pace alone needs no right on the cluster.
+    /// A request for queues, usage, a pace or changes alone needs no right on the cluster.
     async fn handle(mut self, mut call: Call) -> Result<Answer, Close> {
         let wants_logs = self.topics.as_ref().is_none_or(|topics| !topics.is_empty());
         if let Some(query) = self.queues.take_if(|_| !wants_logs) {
@@ -90,6 +90,9 @@ impl Handler for DescribeLogDirsRequest {
         }
         if let Some(query) = self.pace.take_if(|_| !wants_logs) {
             return Box::pin(usage::of_group(call, query)).await;
+        }
+        if let Some(query) = self.changes.take_if(|_| !wants_logs) {
+            return Box::pin(crate::change_query::answer(call, query)).await;
         }
         if let Some(command) = self.tiering.take_if(|_| !wants_logs) {
             return Box::pin(tiering_commands::answer(call, command)).await;

@@ -16,6 +16,7 @@ use crate::api::Handler;
 use crate::authorization::Denial;
 use crate::broker::AT_ONCE;
 use crate::call::Call;
+use crate::offset_changes::Resets;
 use crate::offsets::{self, RequestedOffset};
 use crate::{groups, mirror_rules, translate};
 
@@ -96,7 +97,9 @@ async fn commit(
         within: None,
         offsets: Vec::new(),
     };
+    let resets = Resets::find(call, &commit, &wanted).await;
     let results = offsets::commit(broker, &request.group_id, &commit, wanted).await;
+    resets.record(call, &request.group_id, &results).await;
     for ((at, nth), result) in places.into_iter().zip(results) {
         broker.shard.yield_if_needed().await;
         answer[at].partitions[nth].error_code = translate::group_result(result);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::group::request::{DeleteOffsetsRequest, GroupError, Reply, Request};
+use corelog_core::metadata::changes::Action;
 use corelog_core::metadata::{Image, Topic};
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
@@ -17,6 +18,8 @@ use crate::api::Handler;
 use crate::authorization::Denial;
 use crate::broker::Broker;
 use crate::call::Call;
+use crate::change_batch::ChangeBatch;
+use crate::offset_changes::{self, OldOffsets};
 use crate::portions::{Indexes, Portion, Portions};
 use crate::{groups, mirror_rules, topics, translate};
 
@@ -49,6 +52,7 @@ impl Handler for OffsetDeleteRequest {
             topics.push((Arc::from(&*requested.name), indexes));
             allowed.push(is_allowed);
         }
+        let mut old = OldOffsets::committed(broker, &self.group_id, &topics).await;
         call.begin_change();
         let deleted = delete(broker, &self.group_id, &topics).await;
         broker.shard.free(topics).await;
@@ -59,16 +63,18 @@ impl Handler for OffsetDeleteRequest {
                 return call.respond(failed(error)).await;
             }
         };
-        let mut topics = Vec::with_capacity(results.len());
+        let (mut topics, mut batch) = (Vec::with_capacity(results.len()), ChangeBatch::new(&call));
         let results = results.into_values().zip(allowed);
         let results = results.map(|(result, is_allowed)| is_allowed.then_some(result));
         for (requested, result) in self.topics.into_iter().zip(results) {
             if result == Some(Ok(())) {
-                let (group, topic) = (&self.group_id, &requested.name);
-                access.audit_change(format_args!("deleted offsets of group {group} for {topic}"));
+                let (group, topic) = (("group", &*self.group_id), &*requested.name);
+                let fields = old.take(broker, topic).await;
+                offset_changes::push(&mut batch, Action::Deleted, group, topic, fields);
             }
             topics.push(topic_response(broker, &image, requested, result).await);
         }
+        batch.record(&call).await;
         call.respond(OffsetDeleteResponse { topics, ..OffsetDeleteResponse::default() }).await
     }
 }

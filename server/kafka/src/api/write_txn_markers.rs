@@ -9,6 +9,7 @@ use corelog_core::io::request::{Append, Reply, Request};
 use corelog_core::metadata::Image;
 use corelog_core::producer::Decision;
 use corelog_core::record::{Marker, TransactionEnd};
+use corelog_core::metadata::changes::{Action, Change, Kind};
 use corelog_drive::{Answer, Close, PendingReply};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::write_txn_markers::{
@@ -17,9 +18,10 @@ use corelog_wire::messages::write_txn_markers::{
 };
 
 use crate::api::Handler;
-use crate::authorization::{Access, Denial, is_broker};
+use crate::authorization::{Denial, is_broker};
 use crate::broker::{AT_ONCE, Broker};
 use crate::call::Call;
+use crate::change_batch::ChangeBatch;
 use crate::cost::Cost;
 use crate::peers::{MARKER_SENDER, SOFTWARE};
 use crate::{topics, translate};
@@ -50,12 +52,19 @@ impl Handler for WriteTxnMarkersRequest {
         let deadline = timeout_ms.map(|ms| broker.shard.instant().plus_ms(ms));
         let mut markers: Vec<WritableTxnMarkerResult> = Vec::new();
         let mut by_producer = BTreeMap::new();
-        let admin = (!is_from_coordinator(&call)).then(|| call.access());
+        let is_admin = !is_from_coordinator(&call);
+        if is_admin {
+            call.begin_change();
+        }
         for some in self.markers.chunks(TOGETHER) {
             let mut submitted = Vec::with_capacity(some.len());
+            let mut admin = is_admin.then(|| ChangeBatch::new(&call));
             for marker in some {
                 broker.shard.yield_if_needed().await;
-                submitted.push(submit(broker, marker, deadline, admin.as_ref()).await);
+                submitted.push(submit(broker, marker, deadline, admin.as_mut()).await);
+            }
+            if let Some(changes) = admin {
+                changes.record(&call).await;
             }
             for one in submitted {
                 let result = one.result(broker, deadline).await;
@@ -116,12 +125,12 @@ struct Submitted {
     pending: Vec<PendingReply>,
 }
 
-/// An admin's markers go to the audit log first: they take effect even if the response is late.
+/// An admin's markers are recorded without their result: they take effect even if that is late.
 async fn submit(
     broker: &Broker,
     marker: &WritableTxnMarker,
     deadline: Option<Instant>,
-    admin: Option<&Access>,
+    mut admin: Option<&mut ChangeBatch>,
 ) -> Submitted {
     let (image, mut appends, mut places) = (broker.image(), Vec::new(), Vec::new());
     let mut topics = Vec::with_capacity(marker.topics.len());
@@ -133,12 +142,13 @@ async fn submit(
             broker.shard.yield_if_needed().await;
             let error_code = match prepare(broker, &image, marker, &topic.name, *index) {
                 Ok(append) => {
-                    if let Some(admin) = admin {
+                    if let Some(admin) = &mut admin {
                         let verb = if marker.transaction_result { "commits" } else { "aborts" };
                         let (producer, name) = (marker.producer_id, &topic.name);
-                        admin.audit_change(format_args!(
+                        let what = format!(
                             "{verb} the transaction of producer {producer} in {name}-{index}"
-                        ));
+                        );
+                        admin.push(Change::new(Kind::Transaction, Action::Altered, name, what));
                     }
                     appends.push(append);
                     places.push((topics.len(), partitions.len()));

@@ -39,7 +39,7 @@ const OPEN: Row = Row { request: &[], alternative: None, elements: &[], controll
 
 /// The first is Kafka's. The others are for Corelog's own fields: to verify a replica, to be told
 /// the names in a broker's activity, to see a share group's queues, to check or sync a mirror, and
-/// for a node's commands about tiered storage.
+/// for a node's commands about tiered storage. The last three are for the list of changes.
 const OF_LOG_DIRS: &[Right] = &[
     (Describe, Cluster),
     (Read, Topic),
@@ -49,6 +49,9 @@ const OF_LOG_DIRS: &[Right] = &[
     (DescribeConfigs, Cluster),
     (AlterConfigs, Cluster),
     (ClusterAction, Cluster),
+    (DescribeConfigs, Topic),
+    (DescribeConfigs, Group),
+    (Describe, DelegationToken),
 ];
 
 const fn request(request: &'static [Right]) -> Row {

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use corelog_client::nonblocking::Caller;
 use corelog_http_listener::{Right, Tenant};
 use corelog_metadata::acl::Operation;
+use corelog_metadata::metadata::changes::{Action, Change, Kind};
 use tokio::runtime::Handle;
 use tower_service::Service;
 
@@ -83,7 +84,14 @@ impl Services for CallerServices {
             return Err(CommandError { kind: FailureKind::Denied, message });
         }
         if let Some(what) = changes {
-            rights.audit_change(caller, &format!("Connect cluster {name}: {what}"));
+            let summary = format!("Connect cluster {name}: {what}");
+            let change = |action| Change::new(Kind::Connect, action, name, &summary);
+            match what.split(' ').next() {
+                Some("validate") => rights.audit_change(caller, &summary),
+                Some("create") => rights.record_change(caller, change(Action::Created)),
+                Some("delete") => rights.record_change(caller, change(Action::Deleted)),
+                _ => rights.record_change(caller, change(Action::Altered)),
+            }
         }
         Ok(urls.expose().to_owned())
     }

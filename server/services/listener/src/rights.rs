@@ -2,6 +2,7 @@
 
 use corelog_client::nonblocking::Caller;
 use corelog_metadata::acl::Operation;
+use corelog_metadata::metadata::changes::Change;
 use futures_util::future::BoxFuture;
 
 use crate::error::ApiError;
@@ -32,6 +33,9 @@ pub trait Rights: Send + Sync + 'static {
         rights: Vec<Right>,
     ) -> BoxFuture<'a, Result<Vec<bool>, ApiError>>;
 
-    /// Writes a change to the audit log.
+    /// Adds a change to the cluster's list of changes, and to the audit log.
+    fn record_change(&self, caller: &Caller, change: Change);
+
+    /// Writes only to the audit log, for an act that needs the rights of a change but makes none.
     fn audit_change(&self, caller: &Caller, what: &str);
 }

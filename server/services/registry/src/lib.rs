@@ -18,6 +18,7 @@ pub mod index;
 mod room;
 mod state;
 
+mod changes;
 mod config;
 mod contract;
 mod definition;

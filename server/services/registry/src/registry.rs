@@ -1,17 +1,19 @@
 //! The registry's operations with a caller's rights, for its own routes and for the REST proxy.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
 use corelog_client::nonblocking::{Caller, Client};
 use corelog_http_listener::{ApiError, Rights, compute};
 use corelog_metadata::acl::Operation;
+use corelog_metadata::metadata::changes::Change;
 use corelog_schema::framing::SchemaId;
 use corelog_schema::{Format, Schema};
 
 use crate::access::{Access, CHUNK, Page};
 use crate::broker::Broker;
 use crate::catalog::Catalog;
+use crate::changes;
 use crate::decide::draft::Draft;
 use crate::decide::{Decision, lookup, register};
 use crate::definition::print_guid;
@@ -182,13 +184,26 @@ impl Registry {
         }
     }
 
-    /// Commits a decision. Once begun, the change ends and is audited even if its caller has left.
+    /// Commits a decision. Once begun, the change ends and is recorded even if its caller has left.
+    /// `describe` gets the state that the decision was made in.
     pub(crate) async fn change<T: Send + 'static>(
         self: &Arc<Self>,
         caller: &Caller,
         decide: impl Fn(&Catalog) -> Result<Decision<T>> + Send + Sync + 'static,
-        audit: impl FnOnce(Option<&T>) -> String + Send + 'static,
+        describe: impl Fn(&State, &T) -> Change + Send + Sync + 'static,
     ) -> Result<T> {
+        let described = Arc::new(Mutex::new(None));
+        let latest = Arc::clone(&described);
+        let decide = move |catalog: &Catalog| {
+            let decision = decide(catalog)?;
+            let mut latest = latest.lock().unwrap_or_else(PoisonError::into_inner);
+            // The later decisions of a divisible change cover only its rest.
+            let is_rest = decision.is_divisible && latest.is_some();
+            if !is_rest && !decision.records.is_empty() {
+                *latest = Some(describe(&catalog.read(), &decision.response));
+            }
+            Ok(decision)
+        };
         let turn = self.turn(caller).await?;
         let (registry, caller) = (Arc::clone(self), caller.clone());
         let task = corelog_http_listener::spawn_ahead(async move {
@@ -196,10 +211,10 @@ impl Registry {
                 registry.writer.write(Arc::clone(&caller.principal), decide).await;
             registry.broker.charge(&caller, bytes).await;
             drop(turn);
-            if has_written {
-                let doubt = if response.is_ok() { "" } else { " (outcome unknown)" };
-                let what = audit(response.as_ref().ok()) + doubt;
-                registry.rights.audit_change(&caller, &what);
+            let change = described.lock().unwrap_or_else(PoisonError::into_inner).take();
+            if let Some(mut change) = change.filter(|_| has_written) {
+                change.summary += if response.is_ok() { "" } else { " (outcome unknown)" };
+                registry.rights.record_change(&caller, change);
             }
             response
         });
@@ -345,13 +360,8 @@ impl Registry {
                 Ok(()) | Err(_) => {}
             }
         }
-        let audit = move |entry: Option<&Entry>| match entry {
-            Some(Entry { version, .. }) => {
-                format!("register schema {} as version {} of {subject}", version.id, version.number)
-            }
-            None => format!("register a schema in {subject}"),
-        };
-        self.change(caller, move |catalog| register::register(catalog, &name, &draft), audit).await
+        let decide = move |catalog: &Catalog| register::register(catalog, &name, &draft);
+        self.change(caller, decide, changes::registered).await
     }
 
     /// A version with this schema that the caller may see, preferably of `subject`. A known id is

@@ -3,6 +3,8 @@
 //! A *scope* is what a config or a mode applies to: a subject, a context (`:.name:`), or, with the
 //! empty name, the registry.
 
+pub(crate) use corelog_metadata::metadata::name::of_subject as topic;
+
 use crate::error::{Code, Result};
 use crate::limits::{CONTEXT_BYTES, SUBJECT_BYTES};
 
@@ -64,12 +66,6 @@ pub(crate) fn covers(scope: &str, subject: &str) -> bool {
 pub(crate) fn has_prefix(subject: &str, prefix: &str) -> bool {
     let ((context, name), (wanted, start)) = (split(subject), split(prefix));
     (wanted == ANY_CONTEXT || wanted == context) && name.starts_with(start)
-}
-
-/// The topic resource whose ACLs apply to the subject.
-pub(crate) fn topic(subject: &str) -> &str {
-    let topic = subject.strip_suffix("-value").or_else(|| subject.strip_suffix("-key"));
-    topic.filter(|topic| !topic.is_empty()).unwrap_or(subject)
 }
 
 /// Refuses a name that can have no config or mode.

@@ -6,6 +6,7 @@ use crate::error_code::ErrorCode;
 use crate::messages::activity::{ActivityQuery, BrokerActivity};
 use crate::messages::autopilot::AutopilotState;
 use crate::messages::clients::{ClientQuery, ClientReport};
+use crate::messages::changes::{ChangePage, ChangeQuery};
 use crate::messages::queues::{QueueQuery, QueueReport};
 use crate::messages::shared::NodeFinding;
 use crate::messages::usage::{PaceQuery, PaceReport, UsageQuery, UsageReport};
@@ -33,6 +34,7 @@ messages! {
         10_152 => clients: Option<ClientQuery> [2..],
         10_156 => usage: Option<UsageQuery> [2..],
         10_157 => pace: Option<PaceQuery> [2..],
+        10_425 => changes: Option<ChangeQuery> [2..],
     }
 
     /// Corelog's own: offsets of a replica that the broker is to read from the device.
@@ -82,6 +84,7 @@ messages! {
         10_152 => clients: Option<ClientReport> [2..],
         10_156 => usage: Option<UsageReport> [2..],
         10_157 => pace: Option<PaceReport> [2..],
+        10_425 => changes: Option<ChangePage> [2..],
     }
 
     /// Corelog's own, from the keeper: what the object store has besides live topics.

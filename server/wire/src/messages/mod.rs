@@ -22,6 +22,7 @@ pub mod autopilot;
 pub mod broker_heartbeat;
 pub mod broker_registration;
 pub mod clients;
+pub mod changes;
 pub mod consumer_group_describe;
 pub mod consumer_group_heartbeat;
 pub mod create_partitions;

@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use corelog_client::nonblocking::Caller;
+use corelog_core::metadata::changes::Change;
 use corelog_http_listener::{ApiError, BriefCache, Right, Rights};
 use corelog_security::principal::Principal;
 use futures_util::future::BoxFuture;
 
 use super::link::{Link, name_of, unavailable};
-use crate::services::messages::{Answer, Api, Question, ToBroker};
+use crate::services::messages::{Answer, Api, Question, ServiceChange, ToBroker};
 
 /// How long a grant counts without a new decision.
 const GRANT_LIFETIME: Duration = Duration::from_secs(1);
@@ -96,6 +97,11 @@ impl Rights for BrokerRights {
             true => Box::pin(async move { Ok(vec![true; rights.len()]) }),
             false => Box::pin(self.decide(caller, rights, false)),
         }
+    }
+
+    fn record_change(&self, caller: &Caller, change: Change) {
+        let change = ServiceChange::encode(change);
+        self.link.tell(ToBroker::Record(self.api, name_of(caller), change), None);
     }
 
     /// As on a Kafka listener, nothing is logged of a caller that is neither known nor restricted.

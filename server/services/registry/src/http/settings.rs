@@ -1,6 +1,7 @@
 //! The routes under `/config`, `/mode` and `/contexts`.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use corelog_http_listener::ApiError;
 use corelog_metadata::acl::Operation;
@@ -10,9 +11,11 @@ use super::call::Call;
 use super::reply::{Reply, json};
 use super::routes::context_name;
 use crate::catalog::Catalog;
-use crate::config::{self, ConfigUpdate, Mode};
+use crate::changes;
+use crate::config::{Config, ConfigUpdate, Mode};
 use crate::decide::{delete, describe, settings};
 use crate::error::{Code, Result};
+use crate::state::State;
 use crate::store::doubt;
 use crate::subject::{self, DEFAULT_CONTEXT};
 
@@ -64,17 +67,19 @@ pub(super) async fn config(call: &Call) -> Reply {
 pub(super) async fn set_config(call: &Call) -> Reply {
     let scope = changeable(call).await?;
     subject::check_scope(&scope)?;
-    let update = ConfigUpdate::parse(call.json()?)?;
-    let what = format!("set the config of {}: {}", describe(&scope), update.summary());
+    let update = Arc::new(ConfigUpdate::parse(call.json()?)?);
+    let (name, given) = (scope.clone(), Arc::clone(&update));
+    let what = move |state: &State, _: &Config| changes::config(state, &name, Some(&given));
     let decide = move |all: &Catalog| settings::set_config(&all.read(), &scope, &update);
-    json(call.registry.change(&call.caller, decide, |_| what).await?)
+    json(call.registry.change(&call.caller, decide, what).await?)
 }
 
 pub(super) async fn delete_config(call: &Call) -> Reply {
     let scope = changeable(call).await?;
-    let what = format!("delete the config of {}", describe(&scope));
+    let name = scope.clone();
+    let what = move |state: &State, _: &Config| changes::config(state, &name, None);
     let decide = move |all: &Catalog| settings::delete_config(&all.read(), &scope);
-    json(call.registry.change(&call.caller, decide, |_| what).await?)
+    json(call.registry.change(&call.caller, decide, what).await?)
 }
 
 pub(super) async fn mode(call: &Call) -> Reply {
@@ -105,18 +110,19 @@ pub(super) async fn set_mode(call: &Call) -> Reply {
     if mode == Mode::Import {
         call.access().require(Operation::AlterConfigs, "").await?;
     }
-    let what = format!("set the mode of {} to {}", describe(&scope), config::name(mode));
+    let name = scope.clone();
+    let what = move |state: &State, (): &()| changes::set_mode(state, &name, mode);
     let decide = move |all: &Catalog| settings::set_mode(&all.read(), &scope, mode, force);
-    call.registry.change(&call.caller, decide, |_| what).await?;
+    call.registry.change(&call.caller, decide, what).await?;
     json(json!({"mode": mode}))
 }
 
 pub(super) async fn delete_mode(call: &Call) -> Reply {
     let (scope, is_recursive) = (mode_changeable(call).await?, call.flag("recursive")?);
-    let how = if is_recursive { " recursively" } else { "" };
-    let what = format!("delete the mode of {}{how}", describe(&scope));
+    let name = scope.clone();
+    let what = move |_: &State, old: &Option<Mode>| changes::deleted_mode(&name, *old, is_recursive);
     let decide = move |all: &Catalog| settings::delete_mode(&all.read(), &scope, is_recursive);
-    let old = call.registry.change(&call.caller, decide, |_| what).await?;
+    let old = call.registry.change(&call.caller, decide, what).await?;
     json(BTreeMap::from_iter(old.map(|mode| ("mode", mode))))
 }
 
@@ -159,8 +165,9 @@ async fn sees_into(call: &Call, context: &str) -> Result<bool> {
 pub(super) async fn delete_context(call: &Call) -> Reply {
     call.access().require(Operation::AlterConfigs, "").await?;
     let context = context_name(call.parameter("{context}").expect("the route has a context"))?;
-    let what = format!("delete the context {context}");
+    let name = context.clone();
+    let what = move |_: &State, (): &()| changes::deleted_context(&name);
     let decide = move |all: &Catalog| delete::context(&all.read(), &context);
-    call.registry.change(&call.caller, decide, |_| what).await?;
+    call.registry.change(&call.caller, decide, what).await?;
     Ok(Vec::new())
 }

@@ -9,6 +9,7 @@ use super::call::Call;
 use super::reply::{Reply, View, json};
 use crate::access::Page;
 use crate::catalog::Catalog;
+use crate::changes;
 use crate::decide::{compatibility, delete};
 use crate::error::{self, Code, Result};
 use crate::limits::SCHEMAS_PAGE;
@@ -141,25 +142,22 @@ pub(super) async fn test(call: &Call) -> Reply {
     }
 }
 
-fn deletion(is_permanent: bool) -> &'static str {
-    if is_permanent { "permanently delete" } else { "soft-delete" }
-}
-
 pub(super) async fn delete_subject(call: &Call) -> Reply {
     let subject = open(call, Operation::Delete).await?.subject;
-    let is_permanent = call.flag("permanent")?;
-    let what = format!("{} subject {subject}", deletion(is_permanent));
+    let (is_permanent, name) = (call.flag("permanent")?, subject.clone());
     let decide = move |catalog: &Catalog| delete::subject(&catalog.read(), &subject, is_permanent);
-    json(call.registry.change(&call.caller, decide, |_| what).await?)
+    let change = call.registry.change(&call.caller, decide, move |state, numbers| {
+        changes::deleted_subject(state, &name, numbers, is_permanent)
+    });
+    json(change.await?)
 }
 
 pub(super) async fn delete_version(call: &Call) -> Reply {
     let subject = open(call, Operation::Delete).await?.subject;
     let (number, is_permanent, name) = (call.version()?, call.flag("permanent")?, subject.clone());
-    let audit = move |deleted: Option<&i32>| {
-        let number = deleted.copied().or(number).unwrap_or(-1);
-        format!("{} version {number} of {name}", deletion(is_permanent))
-    };
     let decide = move |all: &Catalog| delete::version(&all.read(), &subject, number, is_permanent);
-    json(call.registry.change(&call.caller, decide, audit).await?)
+    let change = call.registry.change(&call.caller, decide, move |state, number| {
+        changes::deleted_version(state, &name, *number, is_permanent)
+    });
+    json(change.await?)
 }
