@@ -135,6 +135,7 @@ def test_a_deleted_topic(site):
     expect(ranges(node, "orders"), [[1, 9], [0, 1], [0, 0]], "the offsets")
     expect([records(node, "orders"), committed(node, "orders")], [before, 2], "the contents")
     node.await_log("User:admin", "ordered a restore of the topic")
+    assert "ordered a restore of the topic" in node.cli("cluster", "changes", "--kind=restore")
     has(refused(node, *RESTORE, "orders"), "an earlier command has restored")
     # The id of this producer is in the restored batches too.
     transact(producer, "commit", "later")

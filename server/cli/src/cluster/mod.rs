@@ -4,6 +4,7 @@
 pub(super) mod activity;
 mod autopilot;
 mod balance;
+mod changes;
 pub(super) mod configs;
 mod decommission;
 mod drain;
@@ -43,6 +44,8 @@ pub(super) enum ClusterCommand {
     Status(status::StatusArguments),
     /// Show each broker's last hour, the load of its cores, the busiest topics and lagging groups.
     Activity(activity::ActivityArguments),
+    /// List who changed what and when, with the old and the new values.
+    Changes(changes::ChangesArguments),
     /// Show what the autopilot does, did, advises and declines; or pause or resume it.
     Autopilot(autopilot::AutopilotArguments),
     /// Read all replicas from their disks and compare them; exit code 10 if one is wrong.
@@ -94,6 +97,7 @@ pub(super) fn run(command: ClusterCommand) -> Result<ExitCode, Failure> {
         ClusterCommand::Drain(arguments) => return drain::drain(&arguments),
         ClusterCommand::Resize(arguments) => return resize::run(&arguments),
         ClusterCommand::Activity(arguments) => activity::run(&arguments),
+        ClusterCommand::Changes(arguments) => changes::run(&arguments),
         ClusterCommand::Autopilot(arguments) => autopilot::run(&arguments),
         ClusterCommand::Undrain(arguments) => drain::undrain(&arguments),
         ClusterCommand::Restore(arguments) => restore::run(&arguments),

@@ -37,6 +37,7 @@ pub(super) const ALLOWED: &[Row] = {
         ("cluster activity", Reads, &["since topic rows no-rates no-history"]),
         ("cluster autopilot", Access::ChangesWith(&["action"]), &["rows"]),
         ("cluster balance", Changes, &["dry-run throttle cancel"]),
+        ("cluster changes", Reads, &["since until principal kind resource topic limit before"]),
         ("cluster drain", Changes, &["dry-run"]),
         ("cluster elect", Changes, &["partition unclean yes dry-run"]),
         ("cluster status", Reads, &[]),
