@@ -86,7 +86,9 @@ async fn perform(call: &Call, command: TieringCommand) -> Result<Str, ErrorCode>
         return Ok("the topic is not tiered".into());
     }
     let topic = match &command {
-        TieringCommand::Hold(all) => all.first().and_then(|it| image.topic_by_id(it.partition.topic)),
+        TieringCommand::Hold(all) => {
+            all.first().and_then(|it| image.topic_by_id(it.partition.topic))
+        }
         _ => None,
     };
     let verdict = match call.change_metadata(Command::Tiering(command)).await {

@@ -13,6 +13,7 @@ export const VIEWS = {
   ],
   mirrors: [["mirrors", "/mirrors", "No mirrors"]],
   git: [["git", "/git", "Show difference"]],
+  changes: [["changes", "/changes", "User:admin"]],
   topics: [
     ["topics", "/topics", "customers"],
     ["topic", "/topics?name=orders", "Partitions"],

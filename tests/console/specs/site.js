@@ -84,6 +84,7 @@ test.long("looks/overview", () => looks("overview"));
 test.long("looks/nodes", () => looks("nodes"));
 test.long("looks/mirrors", () => looks("mirrors"));
 test.long("looks/git", () => looks("git"));
+test.long("looks/changes", () => looks("changes"));
 test.long("looks/topics", () => looks("topics"));
 test.long("looks/records", () => looks("records"));
 test.long("looks/clients", () => looks("clients"));

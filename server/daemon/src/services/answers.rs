@@ -10,7 +10,9 @@ use corelog_core::acl::{CLUSTER, Operation, Policy, ResourceType, Subject, host_
 use corelog_core::id::Timestamp;
 use corelog_core::metadata::changes::Author;
 use corelog_http::Access;
-use corelog_kafka::{Actor, LocalListener, RegistryQuotas, audit_service_denial, record_service_changes};
+use corelog_kafka::{
+    Actor, LocalListener, RegistryQuotas, audit_service_denial, record_service_changes,
+};
 use corelog_metrics::monitor::Monitor;
 use corelog_security::clock::now_ms;
 use corelog_security::principal::Principal;

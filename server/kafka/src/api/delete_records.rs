@@ -156,7 +156,8 @@ impl DeleteRecordsDraft {
         results: Vec<Option<Result<Offset, ReadError>>>,
         mut deleted: DeletedRecords<'_>,
     ) {
-        for (nth, ((topic, partition, range), result)) in self.places.iter().zip(results).enumerate()
+        for (nth, ((topic, partition, range), result)) in
+            self.places.iter().zip(results).enumerate()
         {
             call.broker.shard.yield_if_needed().await;
             let DeleteRecordsTopicResult { name, partitions } = &mut self.response.topics[*topic];

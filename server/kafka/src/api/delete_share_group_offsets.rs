@@ -63,7 +63,8 @@ async fn delete(
     }
     let topics = allowed.iter().filter_map(|(id, _)| image.topic_by_id((*id)?));
     let partitions = topics.flat_map(|topic| {
-        (0..topic.partitions).map(|at| TopicPartition { topic: topic.id, index: PartitionIndex(at) })
+        (0..topic.partitions)
+            .map(|at| TopicPartition { topic: topic.id, index: PartitionIndex(at) })
     });
     let mut old = OldOffsets::starts(broker, group, partitions).await;
     call.begin_change();

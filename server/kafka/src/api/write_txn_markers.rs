@@ -7,9 +7,9 @@ use corelog_core::connection::late_requests::{Coordinator, RAISES_FROM, Verdict}
 use corelog_core::id::{Instant, ProducerEpoch, ProducerId};
 use corelog_core::io::request::{Append, Reply, Request};
 use corelog_core::metadata::Image;
+use corelog_core::metadata::changes::{Action, Change, Kind};
 use corelog_core::producer::Decision;
 use corelog_core::record::{Marker, TransactionEnd};
-use corelog_core::metadata::changes::{Action, Change, Kind};
 use corelog_drive::{Answer, Close, PendingReply};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::write_txn_markers::{

@@ -120,9 +120,16 @@ impl Resets {
             let done = moves.into_iter().zip(&results[places]).filter(|(_, it)| it.is_ok());
             let moves = Vec::from_iter(done.map(|(one, _)| one));
             if direction(&moves).is_some_and(|it| is_listed(call, (group, &topic), it)) {
-                let field = |one: &Move| super::field(&topic, one.partition, one.old, Some(one.new));
+                let field =
+                    |one: &Move| super::field(&topic, one.partition, one.old, Some(one.new));
                 let fields = moves.iter().filter(|one| one.old != Some(one.new)).map(field);
-                super::push(&mut batch, Action::Altered, ("group", group), &topic, fields.collect());
+                super::push(
+                    &mut batch,
+                    Action::Altered,
+                    ("group", group),
+                    &topic,
+                    fields.collect(),
+                );
             }
         }
         batch.record(call).await;

@@ -29,7 +29,13 @@ pub(crate) fn registered(state: &State, Entry { subject, version }: &Entry) -> C
 }
 
 /// `what` names the subject or the version.
-fn deleted(state: &State, subject: &str, numbers: &[i32], is_permanent: bool, what: &str) -> Change {
+fn deleted(
+    state: &State,
+    subject: &str,
+    numbers: &[i32],
+    is_permanent: bool,
+    what: &str,
+) -> Change {
     let verb = if is_permanent { "permanently delete" } else { "soft-delete" };
     let field = |number: &i32| {
         let id = state.version(subject, Some(*number), true).map(|entry| entry.version.id);

@@ -83,7 +83,8 @@ impl Source {
 /// `None` from a broker that does not know the query.
 fn page(broker: &mut Connection, query: &ChangeQuery) -> Result<Option<ChangePage>, Failure> {
     let (topics, changes) = (Some(Vec::new()), Some(query.clone()));
-    let response = broker.call(&DescribeLogDirsRequest { topics, changes, ..Default::default() })?;
+    let response =
+        broker.call(&DescribeLogDirsRequest { topics, changes, ..Default::default() })?;
     if response.changes.is_some() {
         check(response.error_code, None, || format!("the changes at {}", broker.address()))?;
     }

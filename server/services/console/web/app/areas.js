@@ -14,6 +14,7 @@ export const AREAS = [
   { id: "nodes", path: "/nodes", label: "Nodes", section: "Cluster" },
   { id: "mirrors", path: "/mirrors", label: "Mirrors", section: "Cluster" },
   { id: "git", path: "/git", label: "Git", section: "Cluster" },
+  { id: "changes", path: "/changes", label: "Changes", section: "Cluster" },
   { id: "topics", path: "/topics", label: "Topics", section: "Data" },
   { id: "records", path: "/records", label: "Records", section: "Data" },
   { id: "schemas", path: "/schemas", label: "Schemas", section: "Data" },

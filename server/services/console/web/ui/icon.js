@@ -16,6 +16,7 @@ const PATHS = {
   nodes: `${box(3, 4, 18, 7)}${box(3, 13, 18, 7)}M7 7.5h.01M7 16.5h.01`,
   mirrors: "M12 3v18M8 7v10H2zM16 7v10h6z",
   git: `${circle(6, 5, 2)}${circle(6, 19, 2)}${circle(18, 7, 2)}M6 7v10M18 9c0 6-12 2-12 8`,
+  changes: "M4 10a8.5 8.5 0 1 1 .5 5.5M3.5 5v5h5M12.5 8v4.5l3 2",
   topics: "M12 3l9 5-9 5-9-5zM3 12l9 5 9-5M3 16l9 5 9-5",
   records: "M9 6h12M9 12h12M9 18h12M4 6h1M4 12h1M4 18h1",
   clients: `${box(3, 4, 18, 12)}M8 20h8M12 16v4`,

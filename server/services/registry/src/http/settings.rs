@@ -120,7 +120,8 @@ pub(super) async fn set_mode(call: &Call) -> Reply {
 pub(super) async fn delete_mode(call: &Call) -> Reply {
     let (scope, is_recursive) = (mode_changeable(call).await?, call.flag("recursive")?);
     let name = scope.clone();
-    let what = move |_: &State, old: &Option<Mode>| changes::deleted_mode(&name, *old, is_recursive);
+    let what =
+        move |_: &State, old: &Option<Mode>| changes::deleted_mode(&name, *old, is_recursive);
     let decide = move |all: &Catalog| settings::delete_mode(&all.read(), &scope, is_recursive);
     let old = call.registry.change(&call.caller, decide, what).await?;
     json(BTreeMap::from_iter(old.map(|mode| ("mode", mode))))

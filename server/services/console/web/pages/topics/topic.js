@@ -8,6 +8,7 @@ import { href, paths } from "../../lib/router.js";
 import { Badge, Button, Empty, Loaded, Page, Stat, Stats, Tabs, useTab } from "../../ui/index.js";
 import { RemoteStat } from "../../ui/remote.js";
 import { ClientTable } from "../clients/table.js";
+import { ChangeList } from "../changes/list.js";
 import { Acls } from "./acls.js";
 import { DeleteTopic, Grow, Pin, Protect, Replicate, RESTORE, SCHEMAS } from "./actions.js";
 import { Configs, valueOf } from "./configs.js";
@@ -30,6 +31,7 @@ const TABS = [
   { id: "configs", label: "Configs" },
   { id: "retention", label: "Retention" },
   { id: "acls", label: "ACLs" },
+  { id: "changes", label: "Changes" },
 ];
 const IDLE = { bytes_in_per_second: 0, bytes_out_per_second: 0, records_in_per_second: 0 };
 const POLL_MS = 5000;
@@ -148,5 +150,6 @@ export function TopicPage({ name }) {
     ${tab === "configs" && html`<${Configs} name=${name} size=${extent(topic)} query=${configs} />`}
     ${tab === "retention" && html`<${Retention} name=${name} configs=${configs} />`}
     ${tab === "acls" && html`<${Acls} name=${name} />`}
+    ${tab === "changes" && html`<${ChangeList} topic=${name} />`}
   <//>`;
 }
