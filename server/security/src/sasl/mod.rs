@@ -70,6 +70,9 @@ impl Display for Mechanism {
     }
 }
 
+/// The log names only users that exist: any other name may be a password in the wrong field.
+const UNKNOWN_USER: &str = "unknown user";
+
 /// A failed login. Neither text contains a secret.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{for_log}")]
@@ -96,10 +99,12 @@ impl AuthError {
         AuthError { for_client, for_log: format!("{mechanism}: {cause}") }
     }
 
-    /// A client asked to act as another user than the one that it authenticates as.
-    fn impersonation(mechanism: impl Display, user: &str, other: &str) -> AuthError {
+    /// A client asked to act as another user than the one that it authenticates as. `user` is
+    /// given once it is proven.
+    fn impersonation(mechanism: impl Display, user: Option<&str>) -> AuthError {
         let text = "Client requested an authorization id that is different from username";
-        let cause = format!("user {} asked to act as {}", quoted(user), quoted(other));
+        let who = user.map_or("the client".to_owned(), |user| format!("user {}", quoted(user)));
+        let cause = format!("{who} asked to act as another user");
         AuthError::disclosed(mechanism, text, cause)
     }
 }

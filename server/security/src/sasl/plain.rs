@@ -6,7 +6,7 @@ use ring::digest::{Digest, SHA256, digest};
 use subtle::ConstantTimeEq;
 
 use super::settings::{PLAIN_MODULE, Settings};
-use super::{AuthError, Mechanism, ServerStep, quoted};
+use super::{AuthError, Mechanism, ServerStep, UNKNOWN_USER, quoted};
 use crate::principal::Principal;
 use crate::properties::SettingError;
 
@@ -55,10 +55,14 @@ impl Users {
             Some(User { name, .. }) if is_equal && !password.is_empty() => {
                 return Ok(Principal::user(name.as_str()));
             }
-            Some(_) => "wrong password for user",
-            None => "unknown user",
+            Some(_) => format!("wrong password for user {}", quoted(user)),
+            None => UNKNOWN_USER.to_owned(),
         };
-        Err(refusal("Invalid username or password", &format!("{cause} {}", quoted(user))))
+        Err(refusal("Invalid username or password", &cause))
+    }
+
+    pub(super) fn has(&self, user: &str) -> bool {
+        self.0.contains_key(user)
     }
 
     pub(super) fn step(&self, token: &[u8]) -> Result<ServerStep, AuthError> {
@@ -79,7 +83,7 @@ impl Users {
         }
         let principal = self.check(user, password)?;
         if !acts_as.is_empty() && acts_as != user {
-            return Err(AuthError::impersonation(Mechanism::Plain, user, acts_as));
+            return Err(AuthError::impersonation(Mechanism::Plain, Some(user)));
         }
         Ok(ServerStep::Done { token: Vec::new(), principal, expiry_ms: None })
     }

@@ -3,10 +3,11 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::scram::server::{Challenged, is_password};
+use super::scram::server::{Challenged, is_password, is_user};
 use super::scram::{ScramMechanism, random_nonce};
 use super::settings::{self, Settings};
-use super::{AuthError, Credentials, Mechanism, ServerStep, kerberos, oauth, plain, quoted};
+use super::{AuthError, Credentials, Mechanism, ServerStep, UNKNOWN_USER};
+use super::{kerberos, oauth, plain, quoted};
 use crate::endpoint::EndpointSettings;
 use crate::principal::Principal;
 use crate::properties::{Properties, SettingError};
@@ -123,7 +124,10 @@ impl SaslServer {
         if self.users.check(user, password).is_ok() || scram.any(matches) {
             return Ok(Principal::user(user));
         }
-        let cause = format!("unknown user or wrong password for {}", quoted(user));
+        let cause = match self.users.has(user) || is_user(user, credentials) {
+            true => format!("wrong password for user {}", quoted(user)),
+            false => UNKNOWN_USER.to_owned(),
+        };
         Err(AuthError::disclosed("password", "Invalid username or password", cause))
     }
 

@@ -66,7 +66,7 @@ impl Validator {
         let (acts_as, token) = parse_message(message).ok_or_else(malformed)?;
         match self.check(token, now_ms) {
             Ok((principal, _)) if !acts_as.is_empty() && acts_as != principal.name() => {
-                Err(AuthError::impersonation(Mechanism::OauthBearer, principal.name(), &acts_as))
+                Err(AuthError::impersonation(Mechanism::OauthBearer, Some(principal.name())))
             }
             Ok((principal, expiry_ms)) => {
                 let expiry_ms = Some(expiry_ms);

@@ -9,7 +9,7 @@ use subtle::ConstantTimeEq;
 use super::{MIN_ITERATIONS, NO_BINDING, ScramCredential, ScramMechanism};
 use super::{base36, is_nonce, message, random_bytes, xor};
 use crate::principal::Principal;
-use crate::sasl::{AuthError, Credentials, ServerStep};
+use crate::sasl::{AuthError, Credentials, ServerStep, UNKNOWN_USER};
 use crate::sasl::{is_extension, quoted, split_gs2_header, token_hmac, unescape_name};
 use crate::secret::Secret;
 
@@ -91,7 +91,7 @@ impl Challenged {
         let first = First::parse(text).ok_or_else(|| invalid("the first message is malformed"))?;
         let First { acts_as, bare, user, nonce: client_nonce, is_token } = first;
         if !acts_as.is_empty() && acts_as != user {
-            return Err(AuthError::impersonation(mechanism, &user, &acts_as));
+            return Err(AuthError::impersonation(mechanism, None));
         }
         let decoy = decoy(mechanism, &user, is_token, credentials);
         let stored = if is_token { None } else { stored(mechanism, &user, credentials) };
@@ -126,6 +126,17 @@ impl Challenged {
         Some(self.credential.clone().filter(|_| is_recent).unwrap_or(current))
     }
 
+    /// The user or the token for the log, with its name if it exists.
+    fn subject(&self, credentials: &dyn Credentials) -> String {
+        let name = quoted(&self.user);
+        match self.is_token {
+            true if credentials.token(&self.user).is_some() => format!("delegation token {name}"),
+            true => "a delegation token".to_owned(),
+            false if is_user(&self.user, credentials) => format!("user {name}"),
+            false => UNKNOWN_USER.to_owned(),
+        }
+    }
+
     /// Checks the client's proof.
     pub(in crate::sasl) fn finish(
         &self,
@@ -135,9 +146,8 @@ impl Challenged {
         now_ms: i64,
     ) -> Result<ServerStep, AuthError> {
         let mechanism = self.mechanism;
-        let kind = if self.is_token { "delegation token" } else { "user" };
         let invalid = |cause: &str| {
-            AuthError::invalid(mechanism, format!("{kind} {}: {cause}", quoted(&self.user)))
+            AuthError::invalid(mechanism, format!("{}: {cause}", self.subject(credentials)))
         };
         let last = Final::parse(message(token).map_err(invalid)?);
         let last = last.ok_or_else(|| invalid("the final message is malformed"))?;
@@ -193,6 +203,11 @@ pub(in crate::sasl) fn is_password(
     let known = stored(mechanism, user, credentials).unwrap_or(decoy);
     let given = ScramCredential::from_password(mechanism, password, &known.salt, known.iterations);
     given.stored_key.ct_eq(&known.stored_key).into()
+}
+
+/// Whether the user has a credential for any mechanism.
+pub(in crate::sasl) fn is_user(user: &str, credentials: &dyn Credentials) -> bool {
+    ScramMechanism::ALL.into_iter().any(|mechanism| credentials.scram(user, mechanism).is_some())
 }
 
 fn stored(
