@@ -62,7 +62,7 @@ impl Key {
     /// The key, and the offset at which Redpanda expected the record. `None` for a NOOP.
     pub(crate) fn parse(bytes: &[u8]) -> Result<Option<(Key, Option<i64>)>, String> {
         let fields: KeyFields<'_> =
-            serde_json::from_slice(bytes).map_err(|error| format!("invalid key: {error}"))?;
+            serde_json::from_slice(bytes).map_err(|error| fault("key", &error))?;
         let name = subject::normalize(fields.subject.as_deref().unwrap_or_default());
         let key = match (&*fields.keytype, fields.version, fields.context) {
             ("SCHEMA", Some(version @ 1..), _) => Key::Schema(name, version),
@@ -74,7 +74,7 @@ impl Key {
             ("NOOP", ..) if bytes == HIGHEST_IDS_KEY.as_bytes() => Key::HighestIds,
             ("NOOP", ..) if bytes == LEAP_KEY.as_bytes() => Key::Leap,
             ("NOOP", ..) => return Ok(None),
-            (other, ..) => return Err(format!("unknown or incomplete key of type {other:.40}")),
+            _ => return Err("unknown or incomplete key".to_owned()),
         };
         Ok(Some((key, fields.seq)))
     }
@@ -245,6 +245,12 @@ fn contract_fields(contract: &Contract) -> Map<String, Value> {
     let metadata = contract.metadata.iter().map(|value| ("metadata".to_owned(), json!(value)));
     let rule_set = contract.rule_set.iter().map(|value| ("ruleSet".to_owned(), json!(value)));
     metadata.chain(rule_set).collect()
+}
+
+/// What is wrong with a record's key or value, for the log. The error's own text may quote them.
+pub(crate) fn fault(part: &str, error: &serde_json::Error) -> String {
+    let what = if error.is_data() { "a field is missing or wrong" } else { "it is no JSON" };
+    format!("invalid {part}: {what}")
 }
 
 /// One field of a record's value.

@@ -58,7 +58,7 @@ impl State {
                 if let (Key::Schema(name, _), Ok(id)) = (&key, record::field(value, "id")) {
                     self.reserve(subject::context(name), id);
                 }
-                return Err(format!("invalid value: {error}"));
+                return Err(record::fault("value", &error));
             }
         }
         Ok(())
