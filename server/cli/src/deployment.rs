@@ -111,14 +111,17 @@ impl DataDirectory {
 
 impl Deployment {
     pub(super) fn load(host: &Host, sources: &Sources) -> Result<Deployment, Rejected> {
-        let config = load(sources)?.config;
+        Ok(Deployment::new(host, sources.machine.clone(), load(sources)?.config))
+    }
+
+    pub(super) fn new(host: &Host, machine: Machine, config: Config) -> Deployment {
         let directory = |path: &PathBuf| {
             let mount = host.mount_of(path);
             let device = mount.as_ref().and_then(|mount| host.block_device(mount));
             DataDirectory { path: path.clone(), mount, device }
         };
         let directories = config.data_dirs.iter().map(directory).collect();
-        Ok(Deployment { host: host.clone(), machine: sources.machine.clone(), config, directories })
+        Deployment { host: host.clone(), machine, config, directories }
     }
 
     /// False for a node that is only a controller.

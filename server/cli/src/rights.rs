@@ -22,6 +22,7 @@ const RIGHTS: &[(&str, [&str; 4])] = &[
     ("cluster activity", ["DESCRIBE", "", "", "DESCRIBE"]),
     ("cluster add-voter", ["", "", "", "ALTER"]),
     ("cluster autopilot", ["", "", "", "DESCRIBE, and to pause or resume ALTER_CONFIGS,"]),
+    ("cluster bundle", ["", "", "", "ALTER and DESCRIBE_CONFIGS"]),
     ("cluster remove-voter", ["", "", "", "ALTER"]),
     ("cluster drain", [CONFIG_GET, "", "", "DESCRIBE and ALTER_CONFIGS"]),
     ("cluster undrain", [CONFIG_GET, "", "", OPERATE]),

@@ -90,7 +90,7 @@ fn start(arguments: StartArguments) -> Result<ExitCode, Rejected> {
         }
     };
     Ok(match nodes {
-        None => corelog_daemon::start(loaded, dev),
+        None => corelog_daemon::start(loaded, dev, crate::doctor::of_running_node),
         Some(nodes) => start_dev_cluster(&sources, &loaded, nodes, dev),
     })
 }

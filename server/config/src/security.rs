@@ -106,6 +106,12 @@ pub fn is_secret(name: &str) -> bool {
     super::security_names::is_secret(name) || super::mirror::is_secret(name)
 }
 
+/// A value up to the first name of a secret in it, which a stray backslash has put there.
+#[must_use]
+pub fn without_stray_secret(value: &str) -> String {
+    super::security_names::redact(value)
+}
+
 /// Checks the `--set` arguments of a command line, which every user of the machine can read.
 ///
 /// # Errors

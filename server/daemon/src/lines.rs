@@ -12,11 +12,13 @@ use std::time::{Duration, Instant};
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
 
+use super::recent_lines::Rank;
+
 /// How long the process waits for lines to be written before it ends.
 const FLUSH_TIME: Duration = Duration::from_secs(1);
 
 enum Item {
-    Line(Vec<u8>),
+    Line(Vec<u8>, Option<Rank>),
     /// Wants to know when all before it is written.
     Mark(SyncSender<()>),
 }
@@ -26,6 +28,8 @@ enum Item {
 pub(super) struct LogLines {
     queue: SyncSender<Item>,
     dropped: Arc<AtomicU64>,
+    /// That of its lines among the recent ones; `None` if they are not kept there.
+    rank: Option<Rank>,
 }
 
 /// Writes what is queued, for a second at most, when it is dropped.
@@ -34,20 +38,29 @@ pub(super) struct Flush(LogLines);
 /// Makes a line of a warning of the queue itself.
 pub(super) type Warning = fn(&str) -> String;
 
+/// Gets a line that has a rank, before the line is written.
+pub(super) type Keep = fn(Rank, &[u8]);
+
 /// Starts the thread. At most `capacity` lines wait.
 pub(super) fn start(
     out: impl Write + Send + 'static,
     capacity: usize,
     warning: Warning,
+    keep: Keep,
 ) -> (LogLines, Flush) {
     let (queue, items) = mpsc::sync_channel(capacity);
     let dropped = Arc::new(AtomicU64::new(0));
-    let lines = LogLines { queue, dropped: Arc::clone(&dropped) };
-    thread::spawn(move || write_lines(&items, out, &dropped, warning));
+    let lines = LogLines { queue, dropped: Arc::clone(&dropped), rank: None };
+    thread::spawn(move || write_lines(&items, out, &dropped, warning, keep));
     (lines.clone(), Flush(lines))
 }
 
 impl LogLines {
+    /// The same queue, for lines of this rank.
+    pub(super) fn ranked(&self, rank: Option<Rank>) -> LogLines {
+        LogLines { rank, ..self.clone() }
+    }
+
     /// Waits until what is queued is written, for so long at most.
     pub(super) fn wait_until_written(&self, patience: Duration) {
         let deadline = Instant::now() + patience;
@@ -71,7 +84,8 @@ impl Flush {
 
 impl Write for LogLines {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        if let Err(TrySendError::Full(_)) = self.queue.try_send(Item::Line(line.to_vec())) {
+        let item = Item::Line(line.to_vec(), self.rank);
+        if let Err(TrySendError::Full(_)) = self.queue.try_send(item) {
             self.dropped.fetch_add(1, Ordering::Relaxed);
         }
         Ok(line.len())
@@ -89,11 +103,17 @@ impl Drop for Flush {
 }
 
 /// Lines are lost if the output fails, for example a closed pipe.
-fn write_lines(items: &Receiver<Item>, mut out: impl Write, dropped: &AtomicU64, warning: Warning) {
+fn write_lines(items: &Receiver<Item>, mut out: impl Write, dropped: &AtomicU64, warning: Warning, keep: Keep) {
+    let mut write = |line: &[u8], rank: Option<Rank>| {
+        if let Some(rank) = rank {
+            keep(rank, line);
+        }
+        let _ = out.write_all(line);
+    };
     for item in items {
         let mark = match item {
-            Item::Line(line) => {
-                let _ = out.write_all(&line);
+            Item::Line(line, rank) => {
+                write(&line, rank);
                 None
             }
             Item::Mark(mark) => Some(mark),
@@ -101,7 +121,7 @@ fn write_lines(items: &Receiver<Item>, mut out: impl Write, dropped: &AtomicU64,
         let dropped = dropped.swap(0, Ordering::Relaxed);
         if dropped > 0 {
             let message = format!("{dropped} lines dropped: standard error is read too slowly");
-            let _ = out.write_all(warning(&message).as_bytes());
+            write(warning(&message).as_bytes(), Some(Rank::Warning));
         }
         if let Some(mark) = mark {
             // Whoever waits may have given up.
@@ -154,7 +174,7 @@ mod tests {
         let (permit, permits) = mpsc::channel();
         let taken = Arc::new(Mutex::new(Vec::new()));
         let (mut lines, flush) =
-            start(Gate { waiting, permits, taken: taken.clone() }, 2, text_warning);
+            start(Gate { waiting, permits, taken: taken.clone() }, 2, text_warning, |_, _| {});
         lines.write_all(b"written\n").expect("never fails");
         waits.recv().expect("the thread holds the first line");
         for line in ["kept 1\n", "kept 2\n", "lost\n", "lost\n", "lost\n"] {
@@ -175,7 +195,7 @@ mod tests {
         let (waiting, waits) = mpsc::sync_channel(1);
         let (permit, permits) = mpsc::channel();
         let (mut lines, flush) =
-            start(Gate { waiting, permits, taken: Arc::default() }, 1, text_warning);
+            start(Gate { waiting, permits, taken: Arc::default() }, 1, text_warning, |_, _| {});
         lines.write_all(b"stuck\n").expect("never fails");
         waits.recv().expect("the thread holds the line");
         lines.write_all(b"queued\n").expect("never fails");

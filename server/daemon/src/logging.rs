@@ -3,7 +3,7 @@
 
 use std::io::{self, IsTerminal};
 
-use tracing::Level;
+use tracing::{Level, Metadata};
 use tracing::level_filters::LevelFilter;
 use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::fmt::MakeWriter;
@@ -11,8 +11,9 @@ use tracing_subscriber::layer::SubscriberExt;
 
 use super::escape::EscapedFields;
 use super::json_lines::{self, JsonLines};
-use super::lines::{self, Flush, LogLines};
+use super::lines::{self, Flush, Keep, LogLines};
 use super::panic_hook;
+use super::recent_lines::{self, Rank};
 use corelog_config::broker::{Config, LogLevel};
 use corelog_config::loggers::Logger;
 
@@ -48,21 +49,21 @@ impl Style {
 pub(super) fn start(config: &Config) -> Flush {
     Logger::ROOT.set_level(Some(max_level(config.log_level).into()));
     Logger::of_module("openraft").set_level(Some(library_level(config.log_level)));
-    start_on(io::stderr(), config.logs_json)
+    start_on(io::stderr(), config.logs_json, recent_lines::keep)
 }
 
 /// The same in a child process, whose standard output is the broker's standard error.
 #[must_use]
 pub(super) fn start_in_child(is_json: bool) -> Flush {
-    start_on(io::stdout(), is_json)
+    start_on(io::stdout(), is_json, recent_lines::pass_to_parent)
 }
 
-fn start_on(out: impl io::Write + IsTerminal + Send + 'static, is_json: bool) -> Flush {
+fn start_on(out: impl io::Write + IsTerminal + Send + 'static, is_json: bool, keep: Keep) -> Flush {
     let (style, warning): (_, lines::Warning) = match is_json {
         true => (Style::Json, json_lines::warning),
         false => (Style::of_output(&out), lines::text_warning),
     };
-    let (lines, flush) = lines::start(out, QUEUED_LINES, warning);
+    let (lines, flush) = lines::start(out, QUEUED_LINES, warning, keep);
     let to_all = subscriber(|module| Logger::of_module(module).level(), style, Sink(lines));
     // Only tests start twice in a process; the first logger stays.
     let _ = tracing::subscriber::set_global_default(to_all);
@@ -122,6 +123,10 @@ impl<'a> MakeWriter<'a> for Sink {
 
     fn make_writer(&'a self) -> LogLines {
         self.0.clone()
+    }
+
+    fn make_writer_for(&'a self, place: &Metadata<'_>) -> LogLines {
+        self.0.ranked(Rank::of(*place.level(), place.target()))
     }
 }
 

@@ -28,18 +28,23 @@ pub(crate) fn start(
     security: &NodeSecurity,
 ) -> Result<(), Refusal> {
     let collector = control::collector(config, monitor.clone(), security, RANKED_GROUPS);
-    spawn(Recorder::new(monitor.clone(), collector)).map_err(|error| {
+    let recorder = Recorder::new(monitor.clone(), collector);
+    spawn(NAME, move || recorder.run()).map_err(|error| {
         let remedy = "see what limits this process, such as its container";
         Refusal::new(format!("the thread of the history cannot start: {error}"), remedy)
     })
 }
 
-fn spawn(recorder: Recorder) -> io::Result<()> {
+/// Runs a task that collects metrics on a thread of its own, with one more for calls that block.
+pub(crate) fn spawn<F: Future<Output = ()>>(
+    name: &str,
+    task: impl FnOnce() -> F + Send + 'static,
+) -> io::Result<()> {
     let mut builder = runtime::Builder::new_current_thread();
-    builder.enable_io().enable_time().thread_name(NAME);
+    builder.enable_io().enable_time().thread_name(name);
     let runtime = builder.max_blocking_threads(1).thread_keep_alive(FOREVER).build()?;
     // Tokio panics if it has no blocking thread and cannot create one, as at a limit of tasks.
     drop(runtime.spawn_blocking(|| ()));
-    let run = move || runtime.block_on(Box::pin(recorder.run()));
-    thread::Builder::new().name(NAME.to_owned()).spawn(run).map(drop)
+    let run = move || runtime.block_on(Box::pin(task()));
+    thread::Builder::new().name(name.to_owned()).spawn(run).map(drop)
 }

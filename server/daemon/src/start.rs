@@ -11,6 +11,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::controller::Controller;
 use super::dev_security::{DevSecurity, announce_console};
+use super::node_report::{self, Doctor};
 use super::ownership::{self, Home};
 use super::probe::retry_pause;
 use super::ready::{ReadyLine, shown_addresses};
@@ -34,7 +35,7 @@ use corelog_metrics::version;
 use corelog_security::endpoint::NodeSecurity;
 
 /// Runs the node until it is stopped.
-pub fn start(mut loaded: Loaded, dev: Option<DevSecurity>) -> ExitCode {
+pub fn start(mut loaded: Loaded, dev: Option<DevSecurity>, doctor: Doctor) -> ExitCode {
     // Dropped last, so that every line is written before the process ends.
     let flush = logging::start(&loaded.config);
     panic_hook::install(flush.lines());
@@ -74,6 +75,7 @@ pub fn start(mut loaded: Loaded, dev: Option<DevSecurity>) -> ExitCode {
             Ok(()) => {}
         }
     }
+    node_report::start(&config, &monitor, &security, doctor);
     let systemd = Systemd::start(monitor.clone(), stop.clone());
     let node = Node { config, security, restore, dev, monitor, stop, systemd };
     match node.run(settings, &received) {

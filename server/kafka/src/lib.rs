@@ -53,6 +53,7 @@ mod mirror_query;
 mod mirror_rules;
 mod mirrored;
 mod offset_changes;
+mod node_report;
 mod offsets;
 mod payer;
 mod peer_versions;

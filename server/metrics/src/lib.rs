@@ -17,6 +17,7 @@ mod label;
 pub mod mirrors;
 pub mod monitor;
 pub mod names;
+pub mod node_report;
 pub mod outbox;
 pub mod pace;
 pub mod prometheus;

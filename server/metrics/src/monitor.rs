@@ -241,6 +241,11 @@ impl Monitor {
         self.shards.get().is_some() || (self.is_controller_only() && self.has_current_image())
     }
 
+    /// The name of the shards' I/O backend, once they have started.
+    pub fn backend(&self) -> Option<&'static str> {
+        self.shards.get().map(|shards| shards.backend)
+    }
+
     /// `check` tells whether the controller of this process has caught up with a leader.
     pub fn set_has_caught_up(&self, check: Box<dyn Fn() -> bool + Send + Sync>) {
         assert!(self.has_caught_up.set(check).is_ok(), "a process has one controller");

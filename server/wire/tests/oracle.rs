@@ -51,6 +51,8 @@ const NOT_IN_ORACLE: &[(ApiKey, i16)] = &[
 /// Messages with tagged fields that the oracle does not have, and these fields.
 const WITH_OURS: &[&str] = &[
     "DescribeClusterResponse",
+    "DescribeConfigsRequest",
+    "DescribeConfigsResponse",
     "BrokerRegistrationRequest",
     "BrokerHeartbeatRequest",
     "ApiVersionsRequest",
@@ -73,6 +75,7 @@ const WITH_OURS: &[&str] = &[
 ];
 const OURS: &[&str] = &[
     "include_history",
+    "report_part",
     "sender_cluster_id",
     "own_node_id",
     "is_other_cluster",

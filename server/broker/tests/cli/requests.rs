@@ -258,7 +258,7 @@ fn about_configs(asker: &mut Asker) {
                 asker.ask_all(&DescribeConfigsRequest {
                     resources: vec![resource],
                     include_synonyms: true,
-                    include_documentation: false,
+                    ..default()
                 });
             }
             change_configs(asker, resource_type, &resource_name);

@@ -5,6 +5,7 @@ pub(super) mod activity;
 mod autopilot;
 mod balance;
 mod changes;
+mod bundle;
 pub(super) mod configs;
 mod decommission;
 mod drain;
@@ -48,6 +49,8 @@ pub(super) enum ClusterCommand {
     Changes(changes::ChangesArguments),
     /// Show what the autopilot does, did, advises and declines; or pause or resume it.
     Autopilot(autopilot::AutopilotArguments),
+    /// Collect status, settings, logs and metrics of all nodes into one file, for a bug report.
+    Bundle(bundle::BundleArguments),
     /// Read all replicas from their disks and compare them; exit code 10 if one is wrong.
     Verify(verify::VerifyArguments),
     /// Bring a lost cluster back from its object store, into this empty one.
@@ -99,6 +102,7 @@ pub(super) fn run(command: ClusterCommand) -> Result<ExitCode, Failure> {
         ClusterCommand::Activity(arguments) => activity::run(&arguments),
         ClusterCommand::Changes(arguments) => changes::run(&arguments),
         ClusterCommand::Autopilot(arguments) => autopilot::run(&arguments),
+        ClusterCommand::Bundle(arguments) => bundle::run(&arguments),
         ClusterCommand::Undrain(arguments) => drain::undrain(&arguments),
         ClusterCommand::Restore(arguments) => restore::run(&arguments),
         ClusterCommand::Elect(arguments) => elect::run(&arguments),

@@ -175,6 +175,13 @@ impl Report {
     }
 }
 
+/// The controllers that a broker's settings name, and the broker's own if it has one.
+pub(super) fn controllers_of(id: i32, address: &str) -> Result<Vec<(Option<i32>, String)>, Failure> {
+    let report = Report { configs: settings(&mut open(address)?, id)?, ..Report::default() };
+    let own = report.controller_address(id, address).filter(|_| report.is_controller());
+    Ok(report.controllers().into_iter().chain(own.map(|own| (Some(id), own))).collect())
+}
+
 /// Whether this broker listens at an address. Another one refuses to describe its settings.
 pub(super) fn is_listening(id: i32, address: &str) -> bool {
     open(address).is_ok_and(|mut node| is_broker(&node) && !is_another(&settings(&mut node, id)))

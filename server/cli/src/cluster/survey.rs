@@ -320,7 +320,7 @@ fn topics_with_configs(broker: &mut Connection) -> Result<(Vec<Topic>, Described
 impl Control {
     /// Asks the source for the quorum, and then the voters. If the source fails, `named` gives the
     /// controllers that are known otherwise.
-    fn take(
+    pub(super) fn take(
         source: &str,
         cluster_id: Option<&str>,
         named: impl FnOnce() -> Vec<(Option<i32>, String)>,

@@ -21,11 +21,11 @@ const SYSTEM_DIRECTORIES: [&str; 5] = ["/", "/var/log", "/var/lib", "/home", "/t
 /// Other programs that a finding names.
 const NAMED_WRITERS: usize = 5;
 
-pub(super) fn check(deployment: &Deployment) -> Vec<Finding> {
+pub(super) fn check(deployment: &Deployment, tests_write: bool) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (index, directory) in deployment.directories.iter().enumerate() {
         let (before, path) = (findings.len(), directory.path.display());
-        if deployment.host.is_live() {
+        if tests_write {
             findings.extend(direct_write(deployment, directory));
         }
         let Some(mount) = &directory.mount else {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use corelog_daemon::Requirement;
 use corelog_host::{Host, core_list};
+use rustix::process::{Resource, getrlimit};
 
 use crate::adjustment::{governor_files, handling_cores};
 use crate::deployment::Deployment;
@@ -26,6 +27,28 @@ pub(super) fn check(deployment: &Deployment) -> Vec<Finding> {
     };
     findings.extend([Check::IoUring, Check::Limits].map(skipped));
     findings
+}
+
+/// The same inside a running node, whose shards use `backend` once they have started.
+pub(super) fn check_running(deployment: &Deployment, backend: Option<&str>) -> Vec<Finding> {
+    if !deployment.has_shards() {
+        return check(deployment);
+    }
+    let is_chosen = deployment.config.settings().text("io.backend") == "epoll";
+    let io = match backend {
+        None => Finding::unknown(Check::IoUring, "the broker has not started yet"),
+        Some("epoll") if !is_chosen => Finding::warning(
+            Check::IoUring,
+            "the broker has fallen back to epoll",
+            "the log of its start has the cause and the remedy",
+        ),
+        Some(backend) => Finding::ok(Check::IoUring, format!("the I/O backend is {backend}")),
+    };
+    let [files, locked] = [Resource::Nofile, Resource::Memlock].map(|resource| {
+        getrlimit(resource).current.map_or("unlimited".to_owned(), |most| most.to_string())
+    });
+    let limits = format!("the node's limits are {files} open files and {locked} locked bytes");
+    vec![version(&deployment.host), io, Finding::ok(Check::Limits, limits)]
 }
 
 fn version(host: &Host) -> Finding {

@@ -9,6 +9,8 @@ use std::fmt;
 use std::process::ExitCode;
 
 use clap::{Args, ValueEnum};
+use corelog_daemon::{Patient, shell_word};
+use corelog_host::Host;
 use serde::Serialize;
 
 use crate::adjustment;
@@ -46,7 +48,11 @@ struct Report {
 
 pub(super) fn run(arguments: &DoctorArguments) -> Result<ExitCode, Failure> {
     let report = match arguments.deployment.load() {
-        Ok(deployment) => examine(&deployment, &arguments.deployment),
+        Ok(deployment) => {
+            let mut findings = kernel::check(&deployment);
+            findings.extend(file_systems::check(&deployment, deployment.host.is_live()));
+            examine(&deployment, findings, &arguments.deployment.directory_flags())
+        }
         Err(rejected) => return Ok(refuse(&rejected)),
     };
     match output::print(arguments.output, &report) {
@@ -57,12 +63,24 @@ pub(super) fn run(arguments: &DoctorArguments) -> Result<ExitCode, Failure> {
     Ok(if fails { UNHEALTHY.into() } else { ExitCode::SUCCESS })
 }
 
-fn examine(deployment: &Deployment, arguments: &DeploymentArguments) -> Report {
+/// The report of a node about itself, as JSON. It only reads: the start has made the test write
+/// and the probes of the kernel.
+pub(super) fn of_running_node(patient: Patient) -> Vec<u8> {
+    let Patient { config, machine, backend } = patient;
+    let directories = Vec::from_iter(config.data_dirs.iter().map(|path| path.to_string_lossy()));
+    let flags = format!(" --data-dir {}", shell_word(&directories.join(",")));
+    let deployment = Deployment::new(&Host::at("/".as_ref()), machine, config);
+    let mut findings = kernel::check_running(&deployment, backend);
+    findings.extend(file_systems::check(&deployment, false));
+    serde_json::to_vec_pretty(&examine(&deployment, findings, &flags)).expect("a report is JSON")
+}
+
+/// Completes the findings about the kernel and the file systems. `flags` select the directories.
+fn examine(deployment: &Deployment, found: Vec<Finding>, flags: &str) -> Report {
     let adjustments = adjustment::all(deployment).into_iter();
     let mut findings: Vec<Finding> = adjustments.map(|adjustment| adjustment.finding).collect();
-    findings.extend(kernel::check(deployment));
-    findings.extend(file_systems::check(deployment));
-    findings.extend(disks::check(deployment, &arguments.directory_flags()));
+    findings.extend(found);
+    findings.extend(disks::check(deployment, flags));
     findings.extend(cgroup::check(deployment));
     // A check's summary stands only if it has found nothing.
     for summary in kernel::summaries(deployment).into_iter().chain(disks::summaries(deployment)) {

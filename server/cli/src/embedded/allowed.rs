@@ -19,6 +19,9 @@ pub(super) enum Access {
 /// The words of a command, what it does, and lists of the long names of its flags.
 pub(super) type Row = (&'static str, Access, &'static [&'static str]);
 
+/// The command that prints an archive.
+pub(super) const BUNDLE: &str = "cluster bundle";
+
 const ACLS: &str = "principal host operation producer consumer deny topic group transactional-id \
                     delegation-token user-principal cluster prefixed verbatim suspect";
 const ENTITY: &str = "user default-user client-id default-client-id ip default-ip";
@@ -38,6 +41,7 @@ pub(super) const ALLOWED: &[Row] = {
         ("cluster autopilot", Access::ChangesWith(&["action"]), &["rows"]),
         ("cluster balance", Changes, &["dry-run throttle cancel"]),
         ("cluster changes", Reads, &["since until principal kind resource topic limit before"]),
+        (BUNDLE, Reads, &[]),
         ("cluster drain", Changes, &["dry-run"]),
         ("cluster elect", Changes, &["partition unclean yes dry-run"]),
         ("cluster status", Reads, &[]),

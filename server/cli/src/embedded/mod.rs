@@ -55,6 +55,10 @@ impl Command for Prepared {
         self.effect
     }
 
+    fn is_archive(&self) -> bool {
+        self.name == allowed::BUNDLE
+    }
+
     fn run(self: Box<Self>, invocation: Invocation) -> Exit {
         let Prepared { name, cli, .. } = *self;
         let terminal = invocation.terminal.clone();

@@ -30,6 +30,7 @@ use super::messages::{Outbox, Setup, ToBroker, ToChild};
 use super::mirrors::CopierLink;
 use super::restarts::Restarts;
 use super::setup::{LiveState, SetupSource};
+use crate::recent_lines;
 
 /// A child that is silent for so long is killed.
 const SILENCE: Duration = Duration::from_secs(30);
@@ -324,6 +325,7 @@ fn spawn(kind: &Kind, control: OwnedFd, errors: OwnedFd) -> io::Result<Process> 
 }
 
 /// Logs the child's standard error, which has its panics and fatal errors. Returns the cause.
+/// Copies of the child's log lines come the same way, and are only kept.
 async fn log_errors(kind: &Kind, errors: tokio::net::UnixStream) -> Option<String> {
     let (mut errors, mut last) = (BufReader::new(errors), None);
     let mut has_cause = false;
@@ -332,6 +334,9 @@ async fn log_errors(kind: &Kind, errors: tokio::net::UnixStream) -> Option<Strin
         let Ok(1..) = (&mut errors).take(LINE_BYTES).read_until(b'\n', &mut line).await else {
             return last;
         };
+        if recent_lines::keep_of_child(&line) {
+            continue;
+        }
         let line = String::from_utf8_lossy(&line).trim().to_owned();
         if !line.is_empty() && !line.starts_with("note: run with `RUST_BACKTRACE") {
             tracing::error!("{}: {line}", kind.title);

@@ -25,6 +25,7 @@ use crate::config_resource::{
 };
 use crate::cost::{Cost, ExtraMemory};
 use crate::logger_configs;
+use crate::node_report;
 use crate::protection::guarded_schemas;
 use crate::translate::ApiError;
 use corelog_config::broker::Config;
@@ -48,6 +49,9 @@ impl Handler for DescribeConfigsRequest {
     const COST: Cost<Self> = Cost { extra: settings, ..Cost::DEFAULT };
 
     async fn handle(self, call: Call) -> Result<Answer, Close> {
+        if self.report_part != 0 && self.resources.is_empty() {
+            return Box::pin(node_report::answer(call, self.report_part)).await;
+        }
         let (config, image) = (call.broker.live_config(), call.broker.image());
         let access = call.access();
         let keys = |resource: &DescribeConfigsResource| {

@@ -153,8 +153,13 @@ const ADD_PARTITIONS_TO_TXN: Row =
     elements(&[(Write, TransactionalId), (Write, Topic), (ClusterAction, Cluster)]);
 const CREATE_TOPICS: Row =
     elements(&[(Create, Cluster), (Create, Topic), (DescribeConfigs, Topic)]);
-const DESCRIBE_CONFIGS: Row =
-    elements(&[(DescribeConfigs, Topic), (DescribeConfigs, Group), (DescribeConfigs, Cluster)]);
+const DESCRIBE_CONFIGS: Row = elements(&[
+    (DescribeConfigs, Topic),
+    (DescribeConfigs, Group),
+    (DescribeConfigs, Cluster),
+    // For a node's report.
+    (Alter, Cluster),
+]);
 /// Write is for a group's dead-letter topic.
 const ALTER_CONFIGS: Row = elements(&[
     (AlterConfigs, Topic),

@@ -24,6 +24,9 @@ pub trait Command: Send {
     /// What the command does to the cluster.
     fn effect(&self) -> Effect;
 
+    /// Whether the command prints a `.tar.gz` without records, which can only be downloaded.
+    fn is_archive(&self) -> bool;
+
     /// Runs the command on this thread, to its end.
     fn run(self: Box<Self>, invocation: Invocation) -> Exit;
 }
@@ -71,8 +74,8 @@ pub struct Invocation {
 
 /// Takes a command's output to the browser.
 pub trait Terminal: Send + Sync {
-    /// Standard output: compact JSON with one value a line, or CSV. Blocks while the browser is
-    /// slow.
+    /// Standard output: compact JSON with one value a line, CSV, or an archive. Blocks while the
+    /// browser is slow.
     ///
     /// # Errors
     /// `BrokenPipe` after a cancellation.

@@ -62,6 +62,9 @@ pub(crate) async fn start(
         let why = "This console is read-only (console.read.only); use the command line";
         return Err(refusal(40301, why.to_owned()));
     }
+    if command.is_archive() && form != Form::Raw {
+        return Err(ApiError::new(400, "This command prints an archive; use GET /api/export"));
+    }
     let reservation = reserve(input.len()).await?;
     let slot = console.pool.slot(Lane::Running(effect), &Tenant::of(&caller).name()).await?;
     let dialer = console.dialers.dialer(&caller);

@@ -1,5 +1,7 @@
 //! DescribeConfigs: settings of topics, brokers and groups.
 
+use bytes::Bytes;
+
 use crate::error_code::ErrorCode;
 use crate::text::Str;
 
@@ -9,6 +11,8 @@ messages! {
         resources: Vec<DescribeConfigsResource>,
         include_synonyms: bool,
         include_documentation: bool [3..; strict],
+        // Ours: a part of the node's report for `corelog cluster bundle`, in place of resources.
+        32_262 => report_part: i8 [4..],
     }
 
     /// A resource and the settings asked for; `None` is all.
@@ -22,6 +26,14 @@ messages! {
     struct DescribeConfigsResponse {
         throttle_time_ms: i32,
         results: Vec<DescribeConfigsResult>,
+        32_262 => report: Option<NodeReport> [4..],
+    }
+
+    /// Corelog's own: a part of a node's report, or why there is none.
+    struct NodeReport {
+        error_code: ErrorCode,
+        error_message: Option<Str>,
+        content: Bytes,
     }
 
     /// One resource's settings.

@@ -66,6 +66,7 @@ fn secrets_are_in_no_description_and_no_log() {
         resources: vec![resource],
         include_synonyms: true,
         include_documentation: true,
+        report_part: 0,
     };
     let configs =
         broker.connect(ADMIN).call(&request).expect("described").results.remove(0).configs;

@@ -8,9 +8,10 @@ mod topics;
 
 use clap::Args;
 use corelog_wire::messages::activity::ActivityQuery;
+use serde::Serialize;
 
 use super::each_broker;
-use crate::client::ClientArguments;
+use crate::client::{ClientArguments, Connection};
 use crate::failure::Failure;
 use crate::output::print;
 use page::Page;
@@ -19,6 +20,7 @@ pub(crate) use topics::topic_rates;
 /// Topics that each broker lists at least. A topic that is spread over many brokers may be among
 /// the busiest of the cluster, but of none of them.
 const LEAST_TOPICS: u32 = 200;
+const ROWS: u32 = 10;
 
 #[derive(Debug, Args)]
 pub(crate) struct ActivityArguments {
@@ -35,10 +37,21 @@ pub(crate) struct ActivityArguments {
     #[arg(long, value_name = "NAME")]
     topic: Option<String>,
     /// How many topics and groups to show
-    #[arg(long, value_name = "N", default_value_t = 10)]
+    #[arg(long, value_name = "N", default_value_t = ROWS)]
     rows: u32,
     #[command(flatten)]
     client: ClientArguments,
+}
+
+/// The last hour of the brokers that `node` knows, as the command prints it without flags.
+pub(super) fn last_hour(node: &mut Connection) -> Result<impl Serialize + use<>, Failure> {
+    let query = ActivityQuery {
+        include_rates: true,
+        awaits_rates: true,
+        max_topics: LEAST_TOPICS.cast_signed(),
+        ..ActivityQuery::default()
+    };
+    Ok(Page::new(&ask::all(node, &query)?, ROWS as usize, true))
 }
 
 pub(super) fn run(arguments: &ActivityArguments) -> Result<(), Failure> {

@@ -82,10 +82,15 @@ pub(super) fn run(arguments: &StatusArguments) -> Result<ExitCode, Failure> {
         }
         node => Survey::take(node?)?,
     };
-    let mut found = findings(&survey);
-    found.extend(groups::findings(&survey));
-    let page = Page::new(&survey, found);
+    let page = page(&survey);
     print_verdict(if *json { OutputFormat::Json } else { client.output }, &page, page.healthy)
+}
+
+/// What the command prints.
+pub(super) fn page(survey: &Survey) -> Page {
+    let mut found = findings(survey);
+    found.extend(groups::findings(survey));
+    Page::new(survey, found)
 }
 
 /// A broker's port is closed until its quorum has a leader. A combined node's controller usually

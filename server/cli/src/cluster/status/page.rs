@@ -20,7 +20,7 @@ use crate::remote::Remote;
 const LISTED_MOVES: usize = 1_000;
 
 #[derive(Debug, Serialize)]
-pub(super) struct Page {
+pub(in crate::cluster) struct Page {
     pub(super) healthy: bool,
     cluster_id: Option<String>,
     /// Null if only a controller was asked.

@@ -272,7 +272,7 @@ fn configs(link: &mut Connection, kind: Kind, names: &[String]) -> Result<Vec<De
     let response = link.call(&DescribeConfigsRequest {
         resources: names.iter().map(resource).collect(),
         include_synonyms: kind == Kind::Broker,
-        include_documentation: false,
+        ..Default::default()
     })?;
     let results = response.results.into_iter().map(|one| (one.resource_name.to_string(), one));
     let (mut results, what) = (BTreeMap::from_iter(results), || "DescribeConfigs".to_owned());

@@ -10,6 +10,7 @@ use crate::api::describe_configs::{describe_resource, describer, refused, settin
 use crate::controller::admin::{live_config, yield_now};
 use crate::controller::call::{ControllerCall, ControllerHandler};
 use crate::limits::{Limit, LogLimit};
+use crate::node_report;
 use crate::translate::ApiError;
 
 /// Bytes of memory for a response: about 5,000 topics.
@@ -17,6 +18,9 @@ const MAX_RESPONSE_MEMORY: u64 = 64 << 20;
 
 impl ControllerHandler for DescribeConfigsRequest {
     async fn answer(&self, call: &ControllerCall) -> Result<DescribeConfigsResponse, ApiError> {
+        if self.report_part != 0 && self.resources.is_empty() {
+            return Ok(node_report::response(&call.access(), self.report_part).await);
+        }
         let image = call.status().await?.image;
         if settings(&image, self).request > MAX_RESPONSE_MEMORY {
             let why = format!(
@@ -36,10 +40,13 @@ impl ControllerHandler for DescribeConfigsRequest {
                 Err(error) => refused(resource, error),
             });
         }
-        Ok(DescribeConfigsResponse { results, throttle_time_ms: 0 })
+        Ok(DescribeConfigsResponse { results, ..Default::default() })
     }
 
     fn refusal(self, error: ApiError) -> DescribeConfigsResponse {
+        if self.report_part != 0 && self.resources.is_empty() {
+            return node_report::refusal(error);
+        }
         let results = self.resources.into_iter().map(|resource| DescribeConfigsResult {
             error_code: error.code,
             error_message: error.message.clone(),
@@ -47,6 +54,6 @@ impl ControllerHandler for DescribeConfigsRequest {
             resource_name: resource.resource_name,
             configs: Vec::new(),
         });
-        DescribeConfigsResponse { results: results.collect(), throttle_time_ms: 0 }
+        DescribeConfigsResponse { results: results.collect(), ..Default::default() }
     }
 }

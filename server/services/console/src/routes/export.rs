@@ -1,5 +1,5 @@
-//! `GET /api/export`: the output of a command that reads records, as a download, and how
-//! that download has ended.
+//! `GET /api/export`: the output of a command that reads records or prints an archive, as a
+//! download, and how that download has ended.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,25 +55,28 @@ pub(super) async fn run(
         None => Report::default(),
     };
     let started = start(console, user, args).await;
-    let reader = started.inspect_err(|error| report.end(Err(&error.message)))?;
-    let disposition = format!("attachment; filename=\"{}\"", file_name(&name));
+    let (reader, is_archive) = started.inspect_err(|error| report.end(Err(&error.message)))?;
+    let name = if is_archive { archive_name(&name) } else { file_name(&name) };
+    let disposition = format!("attachment; filename=\"{name}\"");
     let head = [(CONTENT_TYPE, "application/octet-stream"), (CONTENT_DISPOSITION, &*disposition)];
     Ok((head, reader.into_download(report)).into_response())
 }
 
-async fn start(console: Arc<Console>, user: User, args: String) -> Result<Reader, ApiError> {
-    if !console.settings.may_export {
-        return Err(refusal(40301, "Exports are off (console.export.enable)".to_owned()));
-    }
+/// Also returns whether the output is an archive.
+async fn start(console: Arc<Console>, user: User, args: String) -> Result<(Reader, bool), ApiError> {
     let prepared =
         launch::on_thread(&console, &user, move |console| Prepared::parse(console, &args)).await?;
-    if prepared.command.effect() != Effect::ReadsRecords {
+    let is_archive = prepared.command.is_archive();
+    if !is_archive && !console.settings.may_export {
+        return Err(refusal(40301, "Exports are off (console.export.enable)".to_owned()));
+    }
+    if !is_archive && prepared.command.effect() != Effect::ReadsRecords {
         return Err(ApiError::new(400, "Only a command that reads records can be exported"));
     }
     let reader = launch::start(console, user, prepared, Bytes::new(), Form::Raw).await?;
     match reader.early_failure(PATIENCE).await {
         Some(why) => Err(ApiError::new(422, why)),
-        None => Ok(reader),
+        None => Ok((reader, is_archive)),
     }
 }
 
@@ -96,11 +99,19 @@ pub(super) async fn outcome(
 
 /// Records are anyone's text, so no link may have them saved as a page or a script.
 fn file_name(asked: &str) -> String {
-    let is_safe = |one: char| one.is_ascii_alphanumeric() || "._-".contains(one);
     let (stem, extension) = match asked.rsplit_once('.') {
         Some((stem, known @ ("csv" | "json" | "jsonl" | "ndjson" | "txt"))) => (stem, known),
         _ => (asked, "txt"),
     };
+    safe_name(stem, extension)
+}
+
+fn archive_name(asked: &str) -> String {
+    safe_name(asked.strip_suffix(".tar.gz").unwrap_or("corelog-bundle"), "tar.gz")
+}
+
+fn safe_name(stem: &str, extension: &str) -> String {
+    let is_safe = |one: char| one.is_ascii_alphanumeric() || "._-".contains(one);
     let stem = stem.trim_start_matches('.').chars().take(NAME_CHARS - 1 - extension.len());
     let stem = String::from_iter(stem.map(|one| if is_safe(one) { one } else { '_' }));
     format!("{}.{extension}", if stem.is_empty() { "records" } else { &stem })
@@ -121,5 +132,7 @@ mod tests {
             assert_eq!(file_name(asked), expected);
         }
         assert_eq!(file_name(&"a".repeat(1000)).len(), NAME_CHARS);
+        assert_eq!(archive_name("a/b.tar.gz"), "a_b.tar.gz");
+        assert_eq!(archive_name("a.html"), "corelog-bundle.tar.gz");
     }
 }

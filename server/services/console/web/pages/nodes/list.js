@@ -5,6 +5,7 @@ import { html } from "../../lib/html.js";
 import { Loaded, Page, Table } from "../../ui/index.js";
 import { withRemote } from "../../ui/remote.js";
 import { AutopilotCard } from "./autopilot.js";
+import { BundleDownload } from "./bundle.js";
 import { LoadMeter } from "./cores.js";
 import { DrainAction } from "./drain.js";
 import { figure } from "./figure.js";
@@ -113,8 +114,9 @@ export function NodeList({ status, activity }) {
   const found = status.data;
   const up = found?.nodes.filter(({ state }) => state === "up").length;
   const subtitle = found && `${up} of ${plural(found.nodes.length, "node")} up`;
-  const actions =
+  const moves =
     found && !found.is_single_node && html`<${BalanceAction} /><${CancelAction} status=${found} />`;
+  const actions = html`${moves}<${BundleDownload} />`;
   return html`<${Page} title="Nodes" subtitle=${subtitle} actions=${actions}>
     <${Loaded} query=${status} what="the nodes">
       ${(/** @type {Status} */ data) => html`<${Nodes} status=${data} activity=${activity.data} />`}
