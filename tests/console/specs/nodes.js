@@ -1,8 +1,10 @@
 // The Nodes pages: the list, a node's tabs, and draining and balancing.
 
+import { gunzipSync } from "node:zlib";
+
 import {
-  act, after, allowErrors, assert, attempt, audit, cli, eventually, node, open, openAction, produce,
-  rows, screenshot, see, single, submit, test, textOf, traffic, unique, visit,
+  act, after, allowErrors, assert, attempt, audit, cli, download, eventually, node, open,
+  openAction, produce, rows, screenshot, see, single, submit, test, textOf, traffic, unique, visit,
 } from "../lib/index.js";
 
 function table(page, name) {
@@ -190,4 +192,15 @@ test.long("a single node offers neither drain nor balance", async () => {
   await see(page, "1 of 1 node up", "This is a single node");
   assert.doesNotMatch(await textOf(page), /Drain|Balance/);
   await see(await open("/nodes", { on, user: "nobody" }), "You may not see the nodes");
+});
+
+test("the bundle for a bug report", async () => {
+  const page = await open("/nodes");
+  const link = page.getByRole("link", { name: "Bundle for a bug report" });
+  const { name, bytes } = await download(page, () => link.click());
+  assert.match(name, /^corelog-bundle-\d{8}T\d{6}Z\.tar\.gz$/);
+  const archive = gunzipSync(bytes).toString();
+  for (const id of [1, 2, 3]) assert.ok(archive.includes(`Z/nodes/${id}/log.txt`), `node ${id}`);
+  assert.ok(archive.includes('"complete": true'));
+  await see(page, `Exported ${name}`);
 });
