@@ -103,7 +103,13 @@ impl Drop for Flush {
 }
 
 /// Lines are lost if the output fails, for example a closed pipe.
-fn write_lines(items: &Receiver<Item>, mut out: impl Write, dropped: &AtomicU64, warning: Warning, keep: Keep) {
+fn write_lines(
+    items: &Receiver<Item>,
+    mut out: impl Write,
+    dropped: &AtomicU64,
+    warning: Warning,
+    keep: Keep,
+) {
     let mut write = |line: &[u8], rank: Option<Rank>| {
         if let Some(rank) = rank {
             keep(rank, line);

@@ -3,8 +3,8 @@
 
 use std::io::{self, IsTerminal};
 
-use tracing::{Level, Metadata};
 use tracing::level_filters::LevelFilter;
+use tracing::{Level, Metadata};
 use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::layer::SubscriberExt;

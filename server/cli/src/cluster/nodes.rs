@@ -176,7 +176,10 @@ impl Report {
 }
 
 /// The controllers that a broker's settings name, and the broker's own if it has one.
-pub(super) fn controllers_of(id: i32, address: &str) -> Result<Vec<(Option<i32>, String)>, Failure> {
+pub(super) fn controllers_of(
+    id: i32,
+    address: &str,
+) -> Result<Vec<(Option<i32>, String)>, Failure> {
     let report = Report { configs: settings(&mut open(address)?, id)?, ..Report::default() };
     let own = report.controller_address(id, address).filter(|_| report.is_controller());
     Ok(report.controllers().into_iter().chain(own.map(|own| (Some(id), own))).collect())

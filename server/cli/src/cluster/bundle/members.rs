@@ -79,7 +79,10 @@ fn identified(known: Known) -> Known {
     known.extend(in_parallel(&unknown, |(_, address)| {
         let version = |mut node| contents::part(&mut node, Part::Version).ok().flatten();
         let version = nodes::open(address).ok().and_then(version);
-        (version.and_then(|json| contents::Version::parse(&json)).map(|it| it.node), address.clone())
+        (
+            version.and_then(|json| contents::Version::parse(&json)).map(|it| it.node),
+            address.clone(),
+        )
     }));
     known
 }
@@ -112,7 +115,8 @@ mod tests {
             (None, "../x:3"),
         ];
         let members = merge(known.map(|(id, address)| (id, address.to_owned())).into());
-        let found = members.iter().map(|one| format!("{} {}", one.path("f"), one.addresses.join(",")));
+        let found =
+            members.iter().map(|one| format!("{} {}", one.path("f"), one.addresses.join(",")));
         let expected = ["nodes/2/f b:1", "nodes/10/f a:1,a:2", "nodes/at-..-x-3/f ../x:3"];
         assert_eq!(Vec::from_iter(found), expected);
     }

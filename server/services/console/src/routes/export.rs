@@ -63,7 +63,11 @@ pub(super) async fn run(
 }
 
 /// Also returns whether the output is an archive.
-async fn start(console: Arc<Console>, user: User, args: String) -> Result<(Reader, bool), ApiError> {
+async fn start(
+    console: Arc<Console>,
+    user: User,
+    args: String,
+) -> Result<(Reader, bool), ApiError> {
     let prepared =
         launch::on_thread(&console, &user, move |console| Prepared::parse(console, &args)).await?;
     let is_archive = prepared.command.is_archive();
