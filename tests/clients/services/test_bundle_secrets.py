@@ -93,6 +93,9 @@ def oauth_settings(pki, provider, planted):
             provider.token_url.replace("//", f"//node:{planted['login in a URL']}@")
         ),
         "sasl.oauthbearer.client.credentials.client.secret": planted["client secret"],
+        "console.oidc.issuer": provider.url.removesuffix("/keys"),
+        "console.oidc.client.id": "console",
+        "console.oidc.client.secret": planted["client secret of the console"],
         "sasl.oauthbearer.expected.issuer": identity.ISSUER,
         "sasl.oauthbearer.expected.audience": identity.AUDIENCE,
     }
@@ -187,6 +190,8 @@ def plant_http(nodes, tokens, planted):
     nodes[0].registry.with_headers({"Authorization": f"Bearer {tokens['valid token']}"}).get("/")
     login = {"user": planted["password as a console user"], "password": planted["console password"]}
     expect(nodes[0].web("console", None).post("/api/session", login).status, 401, "the login")
+    callback = f"/login/callback?code={planted['authorization code']}&state={planted['state']}"
+    nodes[0].web("console", None).get(callback)
     console = Console.of(nodes[0])
     planted["session cookie"] = dict(console.web.headers)["Cookie"].partition("=")[2]
     connector = json.dumps({"connector.class": "a.B", "db.password": planted["connector config"]})

@@ -4,8 +4,8 @@
 pub(super) mod activity;
 mod autopilot;
 mod balance;
-mod changes;
 mod bundle;
+mod changes;
 pub(super) mod configs;
 mod decommission;
 mod drain;
