@@ -3,6 +3,7 @@
 import json
 import signal
 import subprocess
+import time
 import tomllib
 
 import pytest
@@ -10,7 +11,7 @@ import pytest
 from tests.clients.services.nodes import AUTHORIZER
 from tests.clients.services.test_questions import on_terminal
 from tests.clients.services.test_queues import ask, fill
-from tests.clients.suite.report import eventually, expect
+from tests.clients.suite.report import expect
 from tests.clients.suite.tools import TOOL_S
 from tests.cluster import single
 
@@ -230,7 +231,11 @@ def test_a_killed_run_and_a_lagging_broker(site, tmp_path):
     entries = "".join(f'[[topic]]\nname = "{name}"\nconfigs.segment.ms = 1\n' for name in names)
     file.write_text(entries + acls)
     with subprocess.Popen(nodes[0].command("apply", file), stdout=subprocess.DEVNULL) as process:
-        eventually(lambda: bool(ask(nodes[0], "acl", "list")["acls"]), True, "the first ACLs")
+        # It runs in short slices, so that the kill comes soon after its first change.
+        while process.poll() is None and not ask(nodes[0], "acl", "list")["acls"]:
+            process.send_signal(signal.SIGCONT)
+            time.sleep(0.03)
+            process.send_signal(signal.SIGSTOP)
         process.kill()
     run(nodes[0], "apply", file)
     for node in nodes:

@@ -34,7 +34,9 @@ const SHOWN: usize = 100;
 const CATCH_UP: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Args)]
-#[command(group = ArgGroup::new("stated").args(["kinds", "prefixes"]).multiple(true).requires("prune"))]
+#[command(
+    group = ArgGroup::new("stated").args(["kinds", "prefixes"]).multiple(true).requires("prune")
+)]
 pub(crate) struct ApplyArguments {
     /// A file as `corelog export` prints it, or - for standard input
     file: PathBuf,

@@ -97,7 +97,8 @@ export function ApplyCard() {
     setLoading(false);
   };
   const report = check?.report;
-  const obstacle = report ? !report.changes.length && "Nothing differs" : "Show the difference first";
+  const isEqual = report?.changes.length === 0;
+  const obstacle = report ? isEqual && "Nothing differs" : "Show the difference first";
   return html`<${Card} title="Apply" subtitle="The whole file is checked before the first change.">
     <div class="stack">
       <${Fields} form=${form} />

@@ -63,7 +63,7 @@ const PROBLEMS = [
  */
 export function isDestructive({ changes, losses, uncounted }) {
   /** @param {Change} change */
-  const removes = (change) => change.action === "delete" || change.values.some((v) => v.new === null);
+  const removes = ({ action, values }) => action === "delete" || values.some((v) => v.new === null);
   return losses.length > 0 || uncounted > 0 || changes.some(removes);
 }
 
