@@ -81,3 +81,17 @@ fn an_admins_abort_of_a_transaction_is_logged() {
     assert_eq!(partitions[0].error_code, ErrorCode::None);
     secured.logged("aborts the transaction of producer 7 in t-0");
 }
+
+#[test]
+fn a_line_has_the_old_and_the_new_value_and_a_repeated_request_has_none() {
+    let secured = start();
+    let ask = |line: &str| printed(secured.ask(ADMIN, &Vec::from_iter(line.split(' '))));
+    ask("topic create t --config retention.ms=70000");
+    for _ in 0..2 {
+        ask("config set topic t retention.ms=80000");
+    }
+    let log = secured.stop().1;
+    let lines = Vec::from_iter(log.lines().filter(|line| line.contains("configs of topic 't'")));
+    let values = r#"values="retention.ms: 70000 -> 80000""#;
+    assert!(matches!(lines[..], [line] if line.contains(values)), "{log}");
+}
