@@ -1,6 +1,8 @@
 //! AlterUserScramCredentials (KIP-554). The metadata get the keys that are derived from a salted
 //! password, never that itself.
 
+use std::collections::BTreeSet;
+
 use corelog_core::metadata::image::StoredCredential;
 use corelog_core::metadata::security::{CredentialChange, SecurityCommand, SecurityOutcome};
 use corelog_drive::{Answer, Close};
