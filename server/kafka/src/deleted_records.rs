@@ -64,18 +64,18 @@ impl<'a> DeletedRecords<'a> {
     ) {
         let summary = match (range, result) {
             (DeletedRange::UnmirroredCheck(_), _) => return,
-            (DeletedRange::Before(_), Some(start)) => {
-                if *topic != self.topic || self.trimmed.len() == AT_ONCE {
-                    self.end_topic();
-                    self.topic = topic.clone();
-                }
-                return self.trimmed.push((index, self.starts.get(nth).copied().flatten(), start));
-            }
             (DeletedRange::Unmirrored(_), Some(end)) => {
                 format!("set aside {topic}-{index} from {end} on")
             }
             (DeletedRange::Damaged, Some(count)) => {
                 format!("dropped {count} damaged offsets of {topic}-{index}")
+            }
+            (_, Some(start)) => {
+                if *topic != self.topic || self.trimmed.len() == AT_ONCE {
+                    self.end_topic();
+                    self.topic = topic.clone();
+                }
+                return self.trimmed.push((index, self.starts.get(nth).copied().flatten(), start));
             }
             (_, None) => format!("began to delete records of {topic}-{index}"),
         };
