@@ -29,7 +29,7 @@ pub(crate) fn start(
 ) -> Result<(), Refusal> {
     let collector = control::collector(config, monitor.clone(), security, RANKED_GROUPS);
     let recorder = Recorder::new(monitor.clone(), collector);
-    spawn(NAME, move || recorder.run()).map_err(|error| {
+    spawn(NAME, move || async move { recorder.run().await }).map_err(|error| {
         let remedy = "see what limits this process, such as its container";
         Refusal::new(format!("the thread of the history cannot start: {error}"), remedy)
     })
