@@ -27,8 +27,8 @@ fn topic(number: u64) -> TopicId {
 }
 
 fn produce(link: &mut Link, now: Instant, topic: TopicId) {
-    link.request(ApiKey::Produce, now);
-    link.produced(now, topic, 170, 1);
+    let is_rapid = link.request(ApiKey::Produce, now);
+    link.produced((now, is_rapid), topic, 170, 1);
 }
 
 fn fetch(link: &mut Link, now: Instant, topic: TopicId) {

@@ -140,7 +140,7 @@ def test_a_cluster_with_rights(site):
         node.cli("topic", "create", topic, "--partitions", "3")
     node.allow("alice", "--operation", "write", "--topic", "open")
     node.allow("bob", "--operation", "describe", "--cluster", "--topic", "open")
-    node.cli("quota", "set", "--client-id", "writer", "producer_byte_rate=20000")
+    node.cli("quota", "set", "--client-id", "writer", "producer_byte_rate=7000")
     for one in site.cluster:
         eventually(lambda one=one: "writer" in one.cli("quota", "list"), True, "the quota")
     spread = {"sticky.partitioning.linger.ms": 0}
@@ -183,6 +183,7 @@ def hidden(node):
 
 def ask(link, topic):
     """The response to a query for a topic's clients, without the command's check of the topic."""
-    query = struct.pack(">i?3x", 100, True) + codec.varint(len(topic) + 1) + topic.encode() + b"\0"
+    name = codec.varint(len(topic) + 1) + topic.encode()
+    query = struct.pack(">?i?3x", True, 100, True) + name + b"\0"
     frame = codec.request("DescribeLogDirs", 2, {"Topics": []})[:-1] + b"\1"
     return link.exchange(frame + codec.varint(10_152) + codec.varint(len(query)) + query)

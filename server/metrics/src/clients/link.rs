@@ -38,7 +38,6 @@ struct Conduct {
     has_moved_records: bool,
     records_in: u64,
     last_produce: Option<Instant>,
-    is_rapid: bool,
     last_commit: Option<Instant>,
     muted_until: Instant,
 }
@@ -106,20 +105,21 @@ impl Link {
         }
     }
 
-    /// A request begins.
-    pub fn request(&mut self, api: ApiKey, now: Instant) {
+    /// A request begins. Returns whether it is rapid: a Produce that follows another at once.
+    pub fn request(&mut self, api: ApiKey, now: Instant) -> bool {
         let conduct = &mut self.conduct;
         conduct.has_moved_records |=
             matches!(api, ApiKey::Produce | ApiKey::Fetch | ApiKey::ShareFetch);
-        if api == ApiKey::Produce {
-            conduct.is_rapid = is_within(conduct.last_produce.replace(now), now, TINY_GAP_MS);
-        }
+        let is_rapid = api == ApiKey::Produce
+            && is_within(conduct.last_produce.replace(now), now, TINY_GAP_MS);
         self.with_entry(|entry| entry.request(now));
+        is_rapid
     }
 
-    /// A batch of a producer was acknowledged.
-    pub fn produced(&mut self, now: Instant, topic: TopicId, bytes: u32, records: u32) {
-        if self.conduct.is_rapid && records <= TINY_RECORDS && bytes <= TINY_BYTES {
+    /// A batch of a producer was acknowledged. Later requests may have begun since its own.
+    pub fn produced(&mut self, request: (Instant, bool), topic: TopicId, bytes: u32, records: u32) {
+        let (now, is_rapid) = request;
+        if is_rapid && records <= TINY_RECORDS && bytes <= TINY_BYTES {
             self.with_entry(|entry| entry.count(now, |counts| counts.tiny_batches += 1));
         }
         self.wrote(now, topic, [bytes.into(), records.into(), 1]);

@@ -34,8 +34,8 @@ fn connect(roster: &mut Roster, id: &str, now: Instant) -> Link {
 }
 
 fn produce(link: &mut Link, now: Instant, number: u128, records: u32) {
-    link.request(ApiKey::Produce, now);
-    link.produced(now, topic(number), 100 * records, records);
+    let is_rapid = link.request(ApiKey::Produce, now);
+    link.produced((now, is_rapid), topic(number), 100 * records, records);
 }
 
 fn report_of(rosters: &[&Roster], only: Option<u128>, now: Instant) -> ClientReport {
@@ -137,11 +137,12 @@ fn a_tiny_batch_has_few_records_and_bytes_and_follows_at_once() {
     {
         let mut roster = Roster::default();
         let mut link = connect(&mut roster, "c", ms(0));
-        for now in (0..10).map(|nth| ms(nth * gap_ms)) {
-            link.request(ApiKey::Produce, now);
-            link.produced(now, topic(1), bytes, records);
+        // All are in flight at once, and the last follows a pause.
+        let times = (0..10).map(|nth| ms(nth * gap_ms)).chain([ms(200)]);
+        for request in Vec::from_iter(times.map(|now| (now, link.request(ApiKey::Produce, now)))) {
+            link.produced(request, topic(1), bytes, records);
         }
-        assert_eq!(only_row(&roster, ms(100)).recent.tiny_batches, expected);
+        assert_eq!(only_row(&roster, ms(200)).recent.tiny_batches, expected);
     }
 }
 

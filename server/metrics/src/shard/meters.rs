@@ -99,8 +99,8 @@ impl ConnectionMeter {
         if api != ApiKey::ApiVersions && !self.is_identified.replace(true) {
             link.identify(&mut counters.roster.borrow_mut(), Arc::new(key()), began);
         }
-        link.request(api, began);
-        RequestMeter { began, counters, client, link: self.link.clone(), api }
+        let is_rapid = link.request(api, began);
+        RequestMeter { began, counters, client, link: self.link.clone(), is_rapid, api }
     }
 }
 
@@ -134,6 +134,7 @@ pub struct RequestMeter {
     counters: Rc<ShardCounters>,
     client: SharedCounts,
     link: Rc<RefCell<Link>>,
+    is_rapid: bool,
     api: ApiKey,
     began: Instant,
 }
@@ -161,7 +162,8 @@ impl RequestMeter {
         let (bytes_in, records_in) = (batch.bytes.into(), batch.records.into());
         let more = Counts { bytes_in, records_in, batches_in: 1, ..Counts::default() };
         self.add(Some(batch.topic), more);
-        self.link.borrow_mut().produced(self.began, batch.topic, batch.bytes, batch.records);
+        let request = (self.began, self.is_rapid);
+        self.link.borrow_mut().produced(request, batch.topic, batch.bytes, batch.records);
     }
 
     /// Batches of a mirror were appended.
