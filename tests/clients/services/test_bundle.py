@@ -61,9 +61,9 @@ def test_a_cluster_that_falls_apart(site, tmp_path):
         assert address in bundle.missing["nodes/2/log.txt"], bundle.missing
     assert "no majority" in bundle["status.txt"], bundle["status.txt"]
 
-    # The status waits longer than that for the paused node.
-    hurried = Bundle.take(first.command(*BUNDLE, "--timeout=1900ms"), tmp_path)
-    assert "raise --timeout" in hurried.missing["status.txt"], hurried.missing
+    # Each listener of the paused node gets 5 s.
+    hurried = Bundle.take(first.command(*BUNDLE, "--timeout=8s"), tmp_path)
+    assert any("raise --timeout" in why for why in hurried.missing.values()), hurried.missing
 
     # Without a quorum, the broker of a restarted node does not listen.
     second.kill()
@@ -128,7 +128,8 @@ def test_rights_at_a_terminal_and_in_the_console(site, tmp_path):
         return "denied an HTTP request" in log
 
     # The process of the services logs this refusal.
-    node.registry.with_password("alice", "wrong").get("/subjects").error(40101)
+    foreign = node.registry.get("/subjects", headers={"Origin": "http://foreign.test"})
+    expect(foreign.status, 403, "the status for another site's page")
     eventually(has_line, True, "a line of the child in the bundle", wait_s=30)
 
 

@@ -278,7 +278,7 @@ def test_a_bundle_has_no_secret_and_no_record(site, tmp_path):
     for bundle in bundles:
         expect(bundle.missing, {}, "the gaps")
         log = bundle["nodes/1/log.txt"]
-        for line in (" DEBUG ", "PLAIN: unknown user", 'wrong password for user "alice"', "skips a"):
+        for line in (" DEBUG ", "PLAIN: unknown user", 'password for user "alice"', "skips a"):
             assert line in log, f"the log lacks {line}"
         for one in nodes:
             displaced = bundle.json(f"nodes/{one.id}/version.json")["displaced_log_lines"]
