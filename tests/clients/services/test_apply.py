@@ -7,6 +7,7 @@ import time
 import tomllib
 
 import pytest
+from confluent_kafka.admin import AdminClient
 
 from tests.clients.services.nodes import AUTHORIZER
 from tests.clients.services.test_questions import on_terminal
@@ -226,13 +227,14 @@ def test_rights(site):
 
 def test_a_killed_run_and_a_lagging_broker(site, tmp_path):
     nodes, file = site.cluster, tmp_path / "cluster.toml"
-    names = [f"t{number:03}" for number in range(20)]
-    acls = "".join(acl("app", ["read"], f'group = "g{number}"') for number in range(2_000))
+    names = [f"t{number:03}" for number in range(5)]
+    quotas = "".join(f'[[quota]]\nuser = "u{at}"\nproducer_byte_rate = 9\n' for at in range(450))
     entries = "".join(f'[[topic]]\nname = "{name}"\nconfigs.segment.ms = 1\n' for name in names)
-    file.write_text(entries + acls)
+    file.write_text(entries + quotas)
+    admin = AdminClient(nodes[0].kafka_config())
     with subprocess.Popen(nodes[0].command("apply", file), stdout=subprocess.DEVNULL) as process:
         # It runs in short slices, so that the kill comes soon after its first change.
-        while process.poll() is None and not ask(nodes[0], "acl", "list")["acls"]:
+        while process.poll() is None and not admin.list_topics(timeout=TOOL_S).topics:
             process.send_signal(signal.SIGCONT)
             time.sleep(0.03)
             process.send_signal(signal.SIGSTOP)
