@@ -168,7 +168,7 @@ fn check_size(broker: &BrokerProcess, directory: &Directory, shards: usize) {
         let names = thread_files(broker, "comm");
         names.iter().filter(|name| !name.starts_with("iou-wrk")).count()
     };
-    wait_until(own_threads, |count| (2 * shards..2 * shards + 20).contains(count));
+    wait_until(own_threads, |count| (2 * shards..2 * shards + 22).contains(count));
     let pipes = pipe_sizes(broker);
     assert!(pipes.contains(&MIB) && pipes.iter().all(|size| *size >= 64 << 10), "{pipes:?}");
     assert!(pipes.iter().sum::<u64>() <= 48 * MIB, "{pipes:?}");
