@@ -71,7 +71,8 @@ def test_habits(site):
     for _ in range(20):
         command = ["kcat", "-P", "-b", node.bootstrap, "-t", "orders", "-X", "client.id=hammer"]
         subprocess.run(command, input=b"one\n", check=True, timeout=WAIT_S)
-    send(node, "tiny", "orders", RECORDS, {"batch.num.messages": 1, "linger.ms": 0})
+    # Without acks its pace does not depend on the machine's load.
+    tiny = send(node, "tiny", "orders", 1000, {"batch.num.messages": 1, "linger.ms": 0, "acks": 0})
     good = send(node, "good", "orders", RECORDS)
     with consuming(node, "eager", "orders", {"enable.auto.commit": False}) as consumer:
         for _ in range(150):
@@ -96,7 +97,7 @@ def test_habits(site):
     text = node.cli("client", "list")
     for words in ("hammer of User:ANONYMOUS at 127.0.0.1", "linger.ms", "commits for each record"):
         assert words in text, text
-    good.flush()
+    del good, tiny
     for flags, code, words in (
         (["--topic", "none"], 1, "there is no topic `none`"),
         (["--address", "here"], 2, "--address"),
