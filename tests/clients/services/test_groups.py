@@ -139,6 +139,7 @@ def test_a_kafka_client_has_the_rights_of_its_groups(nodes, provider, name, topi
 
 
 def test_the_services_act_with_the_groups_on_every_node(nodes, provider):
+    eventually(lambda: nodes[1].registry.get("/subjects").status, 200, "the registry's start")
     records = {"records": [{"value": 1, "partition": index} for index in range(3)]}
     for name, topic, is_allowed in [
         ("member", "shop-wages", True),

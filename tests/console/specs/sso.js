@@ -26,6 +26,13 @@ async function signedOn(path, site, account) {
   return page;
 }
 
+/** Waits for the end of the session, which the page notices with its next request. */
+async function ended(page) {
+  await eventually(async () => (await session(page)).principal, null);
+  await page.evaluate(() => document.dispatchEvent(new Event("visibilitychange")));
+  await see(page, "Your session has ended");
+}
+
 /** The provider's answer to a login, which the page is kept from posting. */
 async function heldAnswer(page, account) {
   const posted = page.waitForRequest("**/api/sso/finish");
@@ -132,13 +139,13 @@ test.long("a session is renewed with its groups, and ends with its token", async
   assert.doesNotMatch(await textOf(page), /orders/);
 
   delete provider.groups.ann;
-  await see(page, "Your session has ended");
+  await ended(page);
   assert.match(readFileSync(site.on.log, "utf8"), /cannot renew a single sign-on.*invalid_grant/);
 
   Object.assign(provider, { groups: { ann: [] }, renews: false, exchanges: [] });
   await start(page);
   await see(header(page), "ann");
-  await see(page, "Your session has ended");
+  await ended(page);
   assert.deepEqual(provider.exchanges, ["authorization_code"]);
 });
 
@@ -173,7 +180,7 @@ test.long("a provider that is down or hangs stops only its own logins", async ()
   await signOn(page, "ann");
   await see(header(page), "ann");
   provider.fault = "reset";
-  await see(page, "Your session has ended");
+  await ended(page);
 
   provider.fault = "hang";
   let waiting = [];
