@@ -15,7 +15,7 @@ from tests.clients.suite.report import eventually, expect
 from tests.clients.suite.tools import Tools
 
 HOUR, HIDDEN = "3600000", "[hidden]"
-KEY_PASSWORD = "listener.name.client.ssl.key.password"
+KEY_PASSWORD = "listener.name.tls.ssl.keystore.password"
 HOSTILE = "<b>\x1b[31m\n2027 User:forged \u202e'\""
 
 
@@ -183,7 +183,7 @@ def test_hostile_names_stay_text(shared):
     run(node, "topic create odd --partitions=1")
     client = admin.AdminClient(node.kafka_config() | {"client.id": HOSTILE})
     set_offset(client, HOSTILE, "odd", 0)
-    node.cli("quota", "set", "--verbatim", f"--client-id={HOSTILE}", "producer_byte_rate=1GiB")
+    node.cli("quota", "set", f"--client-id={HOSTILE}", "producer_byte_rate=1GiB")
     [change] = changes(node, f"--resource={HOSTILE}")
     expect((change["resource"], change["client_id"]), (HOSTILE, HOSTILE), "the names in JSON")
     for format in ("text", "json"):
@@ -242,13 +242,19 @@ def test_a_user_sees_what_it_could_describe(shared):
 
 
 def test_secrets_never_appear(shared):
-    source = shared.secured
+    source, pki = shared.secured, shared.pki
     node = shared.node("secrets", lambda node: {
-        "console.connect.clusters": f"main=http://u:pepper@127.0.0.1:{node.ports['internal']}"
+        "console.connect.clusters": f"main=http://u:pepper@127.0.0.1:{node.ports['internal']}",
+        "listeners": f"CLIENT://{node.bootstrap},TLS://127.0.0.1:{node.ports['controller']}",
+        "listener.security.protocol.map": "CLIENT:SASL_PLAINTEXT,TLS:SSL",
+        "ssl.keystore.type": "PKCS12",
+        "ssl.keystore.location": pki.keystore,
+        "ssl.keystore.password": pki.password,
     }, is_secured=True)
     for password in ("pepper-1", "pepper-2"):
         node.cli("user", "add", "salty", "--password-file=-", input=password)
-        node.cli("config", "set", "broker", "1", f"{KEY_PASSWORD}={password}")
+    node.cli("config", "set", "broker", "1", f"{KEY_PASSWORD}={pki.password}")
+    node.cli("config", "set", "broker", "1", f"--unset={KEY_PASSWORD}")
     node.cli("mirror", "create", "m", f"--from={source.bootstrap}", "--topics=none",
              f"--from-config={source.command()[-1]}")
     config = json.dumps({"connector.class": "X", "database.password": "pepper"})
@@ -256,12 +262,17 @@ def test_secrets_never_appear(shared):
     run(node, "user remove salty --yes")
     eventually(lambda: len(changes(node, "--kind=connect")), 1, "the connector's change")
     found = [values(one) for one in changes(node)]
-    for name in ("password", KEY_PASSWORD):
-        assert any(one.get(name) == (HIDDEN, HIDDEN) for one in found), (name, found)
-    assert any(one.get("mirror.m.credentials") == (None, HIDDEN) for one in found), found
+    for name, *pair in (
+        ("password", HIDDEN, HIDDEN),
+        (KEY_PASSWORD, None, HIDDEN),
+        (KEY_PASSWORD, HIDDEN, None),
+        ("mirror.m.credentials", None, HIDDEN),
+    ):
+        assert any(one.get(name) == tuple(pair) for one in found), (name, found)
     shown = json.dumps(changes(node)) + node.cli("cluster", "changes") + node.logged()
     node.kill()
-    assert "pepper" not in shown and PASSWORDS["admin"] not in shown, shown
+    for secret in ("pepper", PASSWORDS["admin"], pki.password):
+        assert secret not in shown, shown
 
 
 @pytest.mark.matrix
