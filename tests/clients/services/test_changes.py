@@ -255,7 +255,8 @@ def test_secrets_never_appear(shared):
         node.cli("user", "add", "salty", "--password-file=-", input=password)
     node.cli("config", "set", "broker", "1", f"{KEY_PASSWORD}={pki.password}")
     node.cli("config", "set", "broker", "1", f"--unset={KEY_PASSWORD}")
-    node.cli("mirror", "create", "m", f"--from={source.bootstrap}", "--topics=none",
+    run(source, "topic create copied --partitions=1")
+    node.cli("mirror", "create", "m", f"--from={source.bootstrap}", "--topics=copied",
              f"--from-config={source.command()[-1]}")
     config = json.dumps({"connector.class": "X", "database.password": "pepper"})
     Console.of(node).failure("connect", "create", "--cluster=main", "--file=-", "x", input=config)
