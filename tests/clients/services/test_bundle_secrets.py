@@ -1,13 +1,16 @@
 """Plants secrets and records all over a cluster that logs everything, and searches its bundle.
 
-The identity provider, the bucket and the source of the mirror are this test's own, on loopback.
+The identity provider, the bucket, the worker and the mirror's source are the test's own.
 """
 
 import base64
+import contextlib
+import http.server
 import json
 import os
 import pathlib
 import secrets
+import threading
 
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
@@ -56,6 +59,31 @@ def test_the_search_finds_an_encoded_value(encode, before):
     expect(list(found_in({"file": text}, planted)), ["there"], f"the values in {text}")
 
 
+class Worker(http.server.BaseHTTPRequestHandler):
+    """A Connect worker that refuses each request, and quotes it."""
+
+    def refuse(self):
+        sent = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
+        body = json.dumps({"error_code": 400, "message": f"{self.headers} {sent}"}).encode()
+        self.send_response(400)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    do_GET = do_POST = do_PUT = refuse
+
+    def log_message(self, *_):
+        pass
+
+
+@contextlib.contextmanager
+def connect_worker(password):
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Worker) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield f"http://connect:{password}@127.0.0.1:{server.server_port}"
+        server.shutdown()
+
+
 def one_line(path):
     return pathlib.Path(path).read_text().replace("\n", "\\n")
 
@@ -101,9 +129,8 @@ def oauth_settings(pki, provider, planted):
     }
 
 
-def start_cluster(site, provider, bucket, planted, visible):
+def start_cluster(site, provider, bucket, worker, planted, visible):
     shared = PATIENT | tls_settings(site.pki, planted) | oauth_settings(site.pki, provider, planted)
-    worker = bucket.url.replace("//", f"//connect:{planted['Connect password']}@")
     shared |= {
         "log.level": "debug",
         "broker.rack": visible["setting"],
@@ -262,8 +289,8 @@ def plant_mirror(site, nodes, planted):
 def test_a_bundle_has_no_secret_and_no_record(site, tmp_path):
     planted, visible = Planted(), Planted()
     provider = identity.IdentityProvider(site.pki)
-    with provider.server, Bucket() as bucket:
-        nodes = start_cluster(site, provider, bucket, planted, visible)
+    with provider.server, Bucket() as bucket, connect_worker(planted["Connect"]) as worker:
+        nodes = start_cluster(site, provider, bucket, worker, planted, visible)
         node = nodes[0]
         console = plant_http(nodes, plant_logins(node, provider, planted), planted)
         plant_configs(node, site.pki, planted)
