@@ -284,7 +284,7 @@ test("the last write and read are shown, and unused topics are found", async () 
   const uses = async () => (await rowOf(page, name))?.slice(-2).join();
   await eventually(async () => /(ago|just now),None in /.test((await uses()) ?? ""), true);
   await page.getByRole("combobox", { name: "Use" }).selectOption("30d");
-  await eventually(uses, undefined);
+  await eventually(async () => (await uses()) === undefined, true);
   await visit(page, `/topics?q=${name}&unused=1s`);
   await eventually(async () => (await uses()) !== undefined, true);
   await audit(page);
