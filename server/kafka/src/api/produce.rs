@@ -190,11 +190,10 @@ async fn draft(
                     let bytes = append.batch.len() as u32;
                     draft.copied += copied_bytes(&append.batch, partition.records.as_deref());
                     call.client.count_traffic(&call.broker.shard, append.partition, bytes);
-                    let batch = Batch::of(&append);
-                    call.meter.uses(batch.topic, Use::Write);
+                    call.meter.uses(append.partition.topic, Use::Write);
                     let sequence = append.header.producer().map(|producer| producer.first);
                     let at = draft.response.responses.len();
-                    draft.places.push((at, partitions.len(), batch, sequence));
+                    draft.places.push((at, partitions.len(), Batch::of(&append), sequence));
                     appends.push(append);
                 }
                 Err(refused) => {
