@@ -64,7 +64,8 @@ test("a user has the rights of its groups, until it logs out", async () => {
   await act(root, "Add ACLs", { fields });
   const deny = ["--principal=Group:temps", "--deny", "--operation=all"];
   await site.on.cli(["acl", "add", ...deny, "--topic=shop-wages", "--topic=other"]);
-  await visit(root, "/security?tab=explain&principal=ann&operation=read&resource=other&groups=shop");
+  const question = "principal=ann&operation=read&resource=other&groups=shop";
+  await visit(root, `/security?tab=explain&${question}`);
   await see(root, "Allowed", "It is denied for a member of Group:temps");
 
   const page = await visitor("/topics?q=o", site);

@@ -8,7 +8,7 @@ use super::*;
 
 const ANN: Subject<'_> = Subject { principal: "User:ann", groups: &[], host: "10.0.0.1" };
 
-/// `+` or `-`, a user or `@` and a group, the host, the operation and a topic; a prefix ends in `~`.
+/// `+` or `-`, a user or an `@group`, the host, the operation and a topic; a prefix ends in `~`.
 fn acl(text: &str) -> Acl {
     let [sign, user, host, operation, name] = Vec::from_iter(text.split(' '))[..] else { panic!() };
     Acl {

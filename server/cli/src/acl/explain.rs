@@ -210,7 +210,8 @@ impl Question {
         let principals = BTreeSet::from_iter(acls.iter().map(|acl| &acl.principal));
         let reverses = |group: &&String| {
             let groups = [&self.member_of[..], slice::from_ref(*group)].concat();
-            matches!(decide_in(&groups, &own_host), it @ Decision::Acl(_) if it.is_allowed() != allowed)
+            let decision = decide_in(&groups, &own_host);
+            matches!(decision, Decision::Acl(_)) && decision.is_allowed() != allowed
         };
         let groups = principals.into_iter().filter(|one| one.starts_with(GROUP_PREFIX));
         let other_groups = groups.filter(reverses).cloned().collect();
