@@ -42,7 +42,9 @@ struct Node {
 impl Node {
     fn new() -> Node {
         let broker = Broker { id: BrokerId(1), directory: DirectoryId([3; 16]) };
-        Node { controller: Controller::new(broker, Image::default()), now: Timestamp(DAY) }
+        let mut controller = Controller::new(broker, Image::default());
+        controller.replay(&Controller::bootstrap(&[])).unwrap();
+        Node { controller, now: Timestamp(DAY) }
     }
 
     fn image(&self) -> &Arc<Image> {
@@ -174,7 +176,8 @@ fn a_command_lists_what_it_has_changed_and_no_secret() {
         ("group:b=", &["group-config altered [g] altered configs of group 'g'; b: (none) -> "]),
         ("all:ssl.key.password=x", &[ALL, "ssl.key.password: (none) -> [hidden]"]),
         ("all:ssl.key.password=y", &[ALL, "ssl.key.password: [hidden] -> [hidden]"]),
-        ("all:plugin.a=x", &[ALL, "plugin.a: (none) -> [hidden]; ssl.key.password: [hidden] -> (none)"]),
+        ("all:plugin.a=x", &[ALL, "plugin.a: (none) -> [hidden]; ",
+            "ssl.key.password: [hidden] -> (none)"]),
         ("all", &[ALL, "plugin.a: [hidden] -> (none)"]),
         ("all:url=http://u:p@/@a,http://b", &[ALL, "url: (none) -> http://[hidden]@a,http://b"]),
         ("quota:1024", &[QUOTA, "(none) -> 1024"]),
@@ -182,9 +185,11 @@ fn a_command_lists_what_it_has_changed_and_no_secret() {
         ("quota", &[QUOTA, "1024 -> (none)"]),
         ("feature:group.version", &["feature altered [group.version] set feature group.version ",
             "to level 1; level: 0 -> 1"]),
-        ("user:x", &["user created [u] set ", USER, "(none) -> [hidden]; iterations: (none) -> 4096"]),
+        ("user:x", &["user created [u] set ", USER, "(none) -> [hidden]; ",
+            "iterations: (none) -> 4096"]),
         ("user:y", &["user altered [u] set ", USER, "[hidden] -> [hidden]"]),
-        ("nobody", &["user deleted [u] deleted ", USER, "[hidden] -> (none); iterations: 4096 -> (none)"]),
+        ("nobody", &["user deleted [u] deleted ", USER, "[hidden] -> (none); ",
+            "iterations: 4096 -> (none)"]),
     ];
     for (word, expected) in rows {
         assert_eq!(node.ask(word).concat(), expected.concat(), "{word}");
