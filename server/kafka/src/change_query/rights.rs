@@ -26,7 +26,6 @@ pub(super) fn reveal(change: &mut Change, allows: Allows<'_>) -> bool {
         | Kind::ClientMetrics
         | Kind::Logger
         | Kind::Quota
-        | Kind::Mirror
         | Kind::Restore
         | Kind::Connect => return on_cluster(DescribeConfigs),
         Kind::Acl

@@ -83,8 +83,6 @@ kinds! {
     Directory = "directory",
     /// The subject in the schema registry.
     Schema = "schema",
-    /// The mirror.
-    Mirror = "mirror",
     /// What is restored.
     Restore = "restore",
     /// The cluster of Kafka Connect.
