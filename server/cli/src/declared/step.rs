@@ -1,5 +1,6 @@
 //! One change of a cluster, and its place in the order of all changes.
 
+use corelog_config::keeping;
 use corelog_core::acl::{Acl, Operation, Permission, ResourceType, WILDCARD_PRINCIPAL};
 use corelog_wire::uuid::Uuid;
 
@@ -74,12 +75,21 @@ impl Step {
             (Id::Topic(_), Action::Create { .. }) => Phase::CreateTopics,
             (Id::Topic(_), Action::Grow { .. }) => Phase::GrowTopics,
             (Id::Topic(_), Action::Delete { .. }) => Phase::DeleteTopics,
-            (Id::Topic(_), Action::Alter) if self.removes() => Phase::UnsetTopicConfigs,
+            (Id::Topic(_), Action::Alter) if self.awaits_defaults() => Phase::UnsetTopicConfigs,
             (Id::Topic(_), Action::Alter) => Phase::SetTopicConfigs,
             (Id::Brokers, _) => Phase::BrokerConfigs,
             (Id::Group(_), _) => Phase::GroupConfigs,
             (Id::Quota(_), _) => Phase::Quotas,
         }
+    }
+
+    /// Whether a topic's change must follow that of the brokers' defaults. One that sets a
+    /// retention must not, unless it also unsets one.
+    fn awaits_defaults(&self) -> bool {
+        let has_retention = |is_set: bool| {
+            self.changes.iter().any(|it| it.new.is_some() == is_set && keeping::decides(&it.name))
+        };
+        has_retention(false) || self.removes() && !has_retention(true)
     }
 
     /// Whether it deletes or unsets something, as only `--prune` does.

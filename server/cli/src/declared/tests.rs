@@ -218,6 +218,22 @@ fn rights_are_granted_first_and_revoked_last() {
 }
 
 #[test]
+fn a_topic_never_has_a_default_retention_that_the_file_spares_it() {
+    let topic = "[[topic]];name='t';[topic.configs]";
+    let (first, last) = ([Kind::Topics, Kind::Brokers], [Kind::Brokers, Kind::Topics]);
+    for (old, new, expected) in [
+        ("", "retention.ms='30d'", first),
+        ("max.message.bytes=100", "retention.ms='30d'", first),
+        ("retention.ms='30d'", "max.message.bytes=100", last),
+        ("min.insync.replicas=2", "", last),
+    ] {
+        let file = format!("[brokers.configs];log.retention.ms='1d';{topic};{new};# end");
+        let steps = pruned(&file, &actual(&format!("{topic};{old}")), &Scope::default()).steps;
+        assert_eq!(Vec::from_iter(steps.iter().map(|step| step.id.kind())), expected, "{old}");
+    }
+}
+
+#[test]
 fn an_export_is_its_own_fixed_point() {
     let text = r#"# A cluster's topics, configs, ACLs and quotas, for `corelog apply`.
 
