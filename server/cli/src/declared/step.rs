@@ -62,8 +62,10 @@ pub(super) enum Phase {
     DeleteTopics,
     /// From here on the caller may lose rights.
     Revoke,
+    /// A DENY for `User:*`, which cannot prevent the changes of ACLs after it.
+    DenyEverybody,
     RemoveDeny,
-    /// A DENY that may apply to the caller's own requests.
+    /// A DENY on the cluster, which may prevent them.
     DenyCaller,
     RevokeAlter,
 }
@@ -102,15 +104,15 @@ impl Step {
 fn acl_phase(acl: &Acl, is_removal: bool) -> Phase {
     let is_on_cluster = acl.resource_type == ResourceType::Cluster;
     let alters_cluster = is_on_cluster && acl.covers(Operation::Alter);
-    let may_hit_caller = is_on_cluster
-        || acl.principal == WILDCARD_PRINCIPAL
-            && !matches!(acl.operation, Operation::Read | Operation::Write);
+    let hits_caller = acl.principal == WILDCARD_PRINCIPAL
+        && !matches!(acl.operation, Operation::Read | Operation::Write);
     match (acl.permission, is_removal) {
         (Permission::Allow, false) if alters_cluster => Phase::GrantAlter,
         (Permission::Allow, false) => Phase::Grant,
         (Permission::Allow, true) if alters_cluster => Phase::RevokeAlter,
         (Permission::Allow, true) => Phase::Revoke,
-        (Permission::Deny, false) if may_hit_caller => Phase::DenyCaller,
+        (Permission::Deny, false) if is_on_cluster => Phase::DenyCaller,
+        (Permission::Deny, false) if hits_caller => Phase::DenyEverybody,
         (Permission::Deny, false) => Phase::Deny,
         (Permission::Deny, true) => Phase::RemoveDeny,
     }

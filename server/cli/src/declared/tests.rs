@@ -211,9 +211,9 @@ fn rights_are_granted_first_and_revoked_last() {
     let plan = pruned(&(file.concat() + "[[topic]];name='t';# end"), &cluster, &Scope::default());
     let expected = "+ ACL: allow `User:new` all on the cluster + ACL: deny `User:eve` all on topic \
                     `t` + ACL: allow `User:new` delete on topic `t` + topic `t` - topic `old` - \
-                    ACL: allow `User:old` all on topic `t` - ACL: deny `User:old` read on topic \
-                    `t` + ACL: deny `User:*` all on topic `u` - ACL: allow `User:old` alter on the \
-                    cluster note: removed last";
+                    ACL: allow `User:old` all on topic `t` + ACL: deny `User:*` all on topic \
+                    `u` - ACL: deny `User:old` read on topic `t` - ACL: allow `User:old` alter on \
+                    the cluster note: removed last";
     assert!(words(&plan).starts_with(expected), "{}", words(&plan));
 }
 
