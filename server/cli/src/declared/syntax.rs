@@ -7,6 +7,9 @@ use super::model::Problem;
 const CURLY_QUOTES: [char; 6] =
     ['\u{2018}', '\u{2019}', '\u{201a}', '\u{201c}', '\u{201d}', '\u{201e}'];
 
+/// The parser takes a word that begins like `true`, `false`, `inf` or `nan` for a typo of that.
+const NO_SCALAR: [&str; 3] = ["number", "invalid boolean", "invalid float"];
+
 /// A text with the offsets at which its lines begin.
 pub(super) struct Lines<'a> {
     text: &'a str,
@@ -48,9 +51,9 @@ fn cause(line: &str, message: &str) -> String {
     } else if ["<<<<<<<", "=======", ">>>>>>>"].iter().any(|mark| line.starts_with(mark)) {
         "the line is the mark of a merge conflict; resolve that conflict"
     } else if message.starts_with("string values must be quoted")
-        || message.contains("number") && !line.contains('"')
+        || NO_SCALAR.iter().any(|words| message.contains(words)) && !line.contains('"')
     {
-        "a value that is no plain number needs quotes, as in \"7d\" or \"compact\""
+        "a value other than a number, true or false needs quotes, as in \"7d\" or \"compact\""
     } else if message == "duplicate key" {
         "this key is given twice; keep one"
     } else {

@@ -88,6 +88,8 @@ fn each_mistake_is_reported_once_with_its_line() {
         ("[[topic]];name = 't';[topic.configs];retention.ms = '1w'", 4, "ms, s, m, h or d"),
         ("[[topic]];name = 't';[topic.configs];retention.ms = 7d", 4, "needs quotes"),
         ("[[topic]];name = 't';[topic.configs];cleanup.policy = compact", 4, "needs quotes"),
+        ("[[topic]];name = test", 2, "needs quotes"),
+        ("[[topic]];name = invoices", 2, "needs quotes"),
         ("[[topic]];name = 't';[topic.configs];a = 2026-01-01", 4, "expected a text"),
         ("[[topic]];name = 't';[topic.configs];mirror.name = 'm'", 4, "into no file"),
         ("[brokers.configs];ssl.key.password = 'p'", 2, "secret"),
