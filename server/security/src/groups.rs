@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use ring::digest::{Context, SHA256};
+
 /// The type of a group's principal, with its colon.
 const PREFIX: &str = "Group:";
 
@@ -51,6 +53,18 @@ impl Groups {
         self.0.clone()
     }
 
+    /// Stands for the set in the key of a cache, which then keeps no names. `None` if it is empty.
+    #[must_use]
+    pub fn digest(&self) -> Option<[u8; 32]> {
+        let principals = self.0.as_deref()?;
+        let mut context = Context::new(&SHA256);
+        for principal in principals {
+            context.update(&principal.len().to_be_bytes());
+            context.update(principal.as_bytes());
+        }
+        Some(context.finish().as_ref().try_into().expect("SHA-256 has 32 bytes"))
+    }
+
     /// The names that [`Groups::new`] takes.
     #[must_use]
     pub fn names(&self) -> impl ExactSizeIterator<Item = &str> {
@@ -72,5 +86,15 @@ mod tests {
         assert_eq!([MAX_GROUPS, MAX_GROUPS + 1].map(many), [true, false]);
         let long = |bytes: usize| Groups::new(["a".to_owned(), "b".repeat(bytes - 1)]).is_ok();
         assert_eq!([MAX_BYTES, MAX_BYTES + 1].map(long), [true, false]);
+    }
+
+    #[test]
+    fn only_equal_sets_share_a_digest() {
+        let digest = |names: &[&str]| Groups::new(names).expect("few").digest();
+        assert_eq!(digest(&["b", "a", "b"]), digest(&["a", "b"]));
+        let others: [&[&str]; 4] = [&[], &["a"], &["a", "c"], &["aGroup:b"]];
+        for names in others {
+            assert_ne!(digest(names), digest(&["a", "b"]), "{names:?}");
+        }
     }
 }

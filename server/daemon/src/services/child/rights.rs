@@ -1,6 +1,7 @@
 //! Asks the broker's authorizer, and remembers its grants briefly. A denial is never remembered, so
 //! a new ACL counts at once and each denial reaches the audit log.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -24,12 +25,16 @@ const CACHED_NAME_BYTES: usize = 512;
 /// Rights of one question.
 const PORTION: usize = 2_000;
 
+/// A caller with the digest of its groups. Each check of a login has its own copy of their names,
+/// and an expired grant stays until the cache is full.
+type Holder = (Arc<str>, Option<[u8; 32]>, IpAddr);
+
 pub(super) struct BrokerRights {
     api: Api,
     link: Arc<Link>,
     /// `None` without an authorizer.
     super_users: Option<Vec<String>>,
-    grants: BriefCache<(Caller, Right), ()>,
+    grants: BriefCache<(Holder, Right), ()>,
 }
 
 impl BrokerRights {
@@ -51,7 +56,8 @@ impl BrokerRights {
         is_audited: bool,
     ) -> Result<Vec<bool>, ApiError> {
         let (now, is_cached) = (Instant::now(), rights.len() <= CACHED_LIST);
-        let keys = Vec::from_iter(rights.into_iter().map(|right| (caller.clone(), right)));
+        let holder: Holder = (caller.principal.clone(), caller.groups.digest(), caller.address);
+        let keys = Vec::from_iter(rights.into_iter().map(|right| (holder.clone(), right)));
         let is_known = |key| is_cached && self.grants.get(key, now).is_some();
         let mut decisions = Vec::from_iter(keys.iter().map(is_known));
         let unknown = Vec::from_iter((0..keys.len()).filter(|at| !decisions[*at]));
