@@ -1,7 +1,6 @@
 //! Deletions of records, for the list of changes.
 
 use std::sync::LazyLock;
-use std::time::{Duration, Instant};
 
 use corelog_core::io::request::{DeletedRange, Deletion, Lookup, LookupReader, Target};
 use corelog_core::log::Isolation;
@@ -24,7 +23,7 @@ const LISTED: u32 = 100;
 /// Partitions of a request whose log start is looked up.
 const LOOKED_UP: usize = 20_000;
 
-static DELETIONS: LazyLock<Streaks> = LazyLock::new(|| Streaks::new(Duration::from_hours(1)));
+static DELETIONS: LazyLock<Streaks> = LazyLock::new(|| Streaks::new(3_600_000));
 
 /// Gathers the deletions of one request, with one change for consecutive partitions of a topic.
 pub(crate) struct DeletedRecords<'a> {
@@ -112,7 +111,7 @@ impl<'a> DeletedRecords<'a> {
         let Call { client, client_id, .. } = self.call;
         let principal = client.principal();
         let key = (principal.as_str(), client.peer.ip(), client_id, topic);
-        DELETIONS.add(key, Progress::default(), Instant::now()) > LISTED
+        DELETIONS.add(key, Progress::default(), self.call.broker.shard.instant()) > LISTED
     }
 
     pub(crate) async fn record(mut self) {

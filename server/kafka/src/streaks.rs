@@ -5,7 +5,8 @@
 use std::collections::HashMap;
 use std::hash::{BuildHasher, Hash, RandomState};
 use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant};
+
+use corelog_core::id::Instant;
 
 /// Keys are hashed to so many tables, each with a lock of its own.
 const TABLES: usize = 64;
@@ -28,16 +29,16 @@ struct Streak {
 
 /// The running streaks of all shards.
 pub(crate) struct Streaks {
-    pause: Duration,
+    pause_ms: u64,
     hasher: RandomState,
     tables: [Mutex<HashMap<u64, Streak>>; TABLES],
 }
 
 impl Streaks {
     /// A pause of this length ends a streak.
-    pub(crate) fn new(pause: Duration) -> Streaks {
+    pub(crate) fn new(pause_ms: u64) -> Streaks {
         let tables = std::array::from_fn(|_| Mutex::default());
-        Streaks { pause, hasher: RandomState::new(), tables }
+        Streaks { pause_ms, hasher: RandomState::new(), tables }
     }
 
     /// Adds an event, and returns its number in its streak, from 1 on. An event that is behind the
@@ -46,7 +47,7 @@ impl Streaks {
         let key = self.hasher.hash_one(key);
         let table = &self.tables[key as usize % TABLES];
         let mut table = table.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_running = |streak: &Streak| now.duration_since(streak.last) < self.pause;
+        let is_running = |streak: &Streak| now.ms_since(streak.last) < self.pause_ms;
         if table.len() == KEYS && !table.contains_key(&key) {
             table.retain(|_, streak| is_running(streak));
             if table.len() > KEYS - KEYS / 8 {
@@ -68,7 +69,7 @@ mod tests {
 
     #[test]
     fn a_pause_or_a_step_back_ends_a_streak() {
-        let (streaks, start) = (Streaks::new(Duration::from_secs(10)), Instant::now());
+        let streaks = Streaks::new(10_000);
         for (key, second, scale, position, number) in [
             ("a", 0, 0, 5, 1),
             ("a", 9, 0, 5, 2),
@@ -79,7 +80,7 @@ mod tests {
             ("a", 19, 1, 1, 2),
             ("a", 29, 1, 9, 1),
         ] {
-            let now = start + Duration::from_secs(second);
+            let now = Instant(0).plus_ms(second * 1_000);
             let found = streaks.add(key, Progress { scale, position }, now);
             assert_eq!(found, number, "{key} at {second}");
         }
@@ -87,7 +88,7 @@ mod tests {
 
     #[test]
     fn any_number_of_keys_takes_bounded_memory() {
-        let (streaks, now) = (Streaks::new(Duration::from_secs(10)), Instant::now());
+        let (streaks, now) = (Streaks::new(10_000), Instant(0));
         for key in 0..2 * TABLES * KEYS {
             assert_eq!(streaks.add(key, Progress::default(), now), 1);
         }

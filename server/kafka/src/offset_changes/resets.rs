@@ -6,7 +6,6 @@
 
 use std::ops::Range;
 use std::sync::{Arc, LazyLock};
-use std::time::{Duration, Instant};
 
 use corelog_core::group::redrive;
 use corelog_core::group::request::{CommitOffset, CommitRequest, GroupError};
@@ -31,8 +30,8 @@ const COMPARED: u32 = 3;
 const LISTED_SKIPS: u32 = 10;
 const LISTED_REWINDS: u32 = 100;
 
-static COMMITS: LazyLock<Streaks> = LazyLock::new(|| Streaks::new(Duration::from_mins(2)));
-static MOVES: LazyLock<Streaks> = LazyLock::new(|| Streaks::new(Duration::from_hours(1)));
+static COMMITS: LazyLock<Streaks> = LazyLock::new(|| Streaks::new(120_000));
+static MOVES: LazyLock<Streaks> = LazyLock::new(|| Streaks::new(3_600_000));
 
 /// What a commit does to one partition.
 #[derive(Clone, Copy, Debug)]
@@ -95,8 +94,9 @@ impl Resets {
             call.broker.shard.yield_if_needed().await;
             end += offsets.len();
             let key = (call.client.peer, group, &offsets[0].topic, offsets[0].partition);
+            let now = call.broker.shard.instant();
             if kept < OldOffsets::MOST
-                && (is_command || COMMITS.add(key, progress(offsets), Instant::now()) <= COMPARED)
+                && (is_command || COMMITS.add(key, progress(offsets), now) <= COMPARED)
             {
                 kept += offsets.len();
                 let (topic, moves) = (offsets[0].topic.clone(), moves(call, group, offsets).await);
@@ -167,7 +167,7 @@ fn is_listed(call: &Call, offsets: (&str, &str), direction: Direction) -> bool {
     };
     let principal = call.client.principal();
     let client = (principal.as_str(), call.client.peer.ip(), &call.client_id);
-    MOVES.add((client, offsets, direction), Progress::default(), Instant::now()) <= most
+    MOVES.add((client, offsets, direction), Progress::default(), call.broker.shard.instant()) <= most
 }
 
 #[cfg(test)]
