@@ -430,6 +430,8 @@ mod tests {
                 ("drained.nodes" | "replication.throttle.temporary", _) => continue,
                 // The autopilot's machines read them from the metadata.
                 (name, _) if name.starts_with("autopilot") => continue,
+                // So does the list of changes.
+                (name, _) if name.starts_with("changes.retention.") => continue,
                 // Leaders and lanes do the same.
                 (name, _) if name.ends_with(".replication.throttled.rate") => continue,
                 (_, Kind::Bool) => ("", "true"),
