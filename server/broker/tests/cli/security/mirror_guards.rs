@@ -271,10 +271,11 @@ fn check_limits(admin: &mut Stream, source: &str) {
 /// The log of the node that has decided [`STEPS`].
 pub(super) fn check_log(log: &str) {
     assert!(!log.contains(SECRET));
-    for words in ["mirror.dr.credentials", "created topic m, mirror.name=dr", "at most 64 mirrors"]
-    {
+    for words in ["mirror.dr.credentials", "at most 64 mirrors"] {
         assert!(log.contains(words), "{words}");
     }
+    let creation = [r#"change="created topic m""#, "mirror.name: (none) -> dr"];
+    assert!(log.lines().any(|line| creation.iter().all(|words| line.contains(words))));
 }
 
 #[test]
