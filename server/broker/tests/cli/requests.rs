@@ -141,6 +141,7 @@ fn about_the_broker(asker: &mut Asker) {
                     topics: names().into(),
                     load: Vec::new(),
                 }),
+                ..Default::default()
             });
         }
     }

@@ -167,7 +167,8 @@ fn is_listed(call: &Call, offsets: (&str, &str), direction: Direction) -> bool {
     };
     let principal = call.client.principal();
     let client = (principal.as_str(), call.client.peer.ip(), &call.client_id);
-    MOVES.add((client, offsets, direction), Progress::default(), call.broker.shard.instant()) <= most
+    MOVES.add((client, offsets, direction), Progress::default(), call.broker.shard.instant())
+        <= most
 }
 
 #[cfg(test)]
