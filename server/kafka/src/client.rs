@@ -192,11 +192,10 @@ impl Client {
 
     /// Continues with that state.
     pub(crate) fn with_moved(self, moved: MovedClient) -> Client {
-        let MovedClient { principal, actor, late_requests, refusals, id, software, affinity, link } =
-            moved;
-        self.meter.adopt(link);
+        let MovedClient { principal, actor, late_requests, refusals, id, software, .. } = moved;
+        self.meter.adopt(moved.link);
         let (id, software) = (id.into(), software.into());
-        let (refusals, affinity) = (refusals.into(), affinity.into());
+        let (refusals, affinity) = (refusals.into(), moved.affinity.into());
         Client {
             principal: principal.into(),
             actor,

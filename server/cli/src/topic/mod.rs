@@ -40,7 +40,7 @@ pub(super) enum TopicCommand {
         /// Add each topic's records, size, rates, and under-replicated and offline partitions
         #[arg(long)]
         details: bool,
-        /// List only the topics that were certainly neither written nor read for so long, such as 30d
+        /// Only the topics that were certainly neither written nor read for so long, such as 30d
         #[arg(long, value_name = "TIME", value_parser = unused::parse_period)]
         unused: Option<Duration>,
         #[command(flatten)]
