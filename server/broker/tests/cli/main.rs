@@ -57,6 +57,7 @@ mod transaction_errors;
 mod transaction_requests;
 mod transactions;
 mod tune;
+mod usage;
 mod waits;
 mod wire;
 

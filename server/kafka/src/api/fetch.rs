@@ -212,7 +212,7 @@ async fn draft(
             Some(false) => Err(ErrorCode::TopicAuthorizationFailed),
             None => call.authorized(Operation::Read, found, &wanted.topic),
         };
-        if let (Ok(topic), None, false) = (topic, is_broker, request.is_probe) {
+        if let (Ok(topic), true) = (topic, is_use(version, request, &draft.reader)) {
             call.meter.uses(topic.id, Use::Read);
         }
         draft.is_urgent |= topic == Err(ErrorCode::InconsistentTopicId);
@@ -241,6 +241,13 @@ async fn draft(
         });
     }
     (draft, parts)
+}
+
+/// Whether a fetch counts as a use of its topics. A single node has only consumers, whatever their
+/// replica id.
+fn is_use(version: i16, request: &FetchRequest, reader: &Reader) -> bool {
+    let is_consumer = matches!(reader, Reader::Consumer);
+    !request.is_probe && (is_consumer || !replica_id::is_from_broker(version, request))
 }
 
 fn isolation(version: i16, request: &FetchRequest, reader: &Reader) -> Isolation {
