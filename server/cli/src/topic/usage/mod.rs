@@ -33,7 +33,7 @@ struct Report {
 pub(super) struct Uses {
     /// In the order of the topics.
     pub(super) verdicts: Vec<Verdict>,
-    /// False if every broker has answered that it keeps no record.
+    /// False if the brokers that have answered keep no record.
     pub(super) is_recorded: bool,
     /// The brokers with replicas of these topics that have not reported, each with the reason.
     missing: BTreeMap<i32, String>,
@@ -45,7 +45,7 @@ impl Uses {
         let asked = cluster.addresses().iter().filter(|(id, _)| !silent.contains(id));
         let asked = Vec::from_iter(asked.filter(|_| !topics.is_empty()));
         let answers = in_parallel(&asked, |(_, address)| report(address, topics));
-        let is_recorded = !answers.iter().all(|answer| matches!(answer, Ok(None)));
+        let is_recorded = is_recorded(&answers);
         let (mut reports, mut reasons) = (BTreeMap::new(), BTreeMap::new());
         for ((&id, _), answer) in asked.into_iter().zip(answers) {
             match answer {
@@ -70,6 +70,12 @@ impl Uses {
             gaps.add(&format!("the last writes and reads on broker {id}"), why);
         }
     }
+}
+
+/// A broker that fails is taken to be like those that answer.
+fn is_recorded<T, E>(answers: &[Result<Option<T>, E>]) -> bool {
+    let has_records = answers.iter().flatten().map(Option::is_some);
+    has_records.max().unwrap_or(!answers.is_empty())
 }
 
 fn hosts(topic: &Topic) -> BTreeSet<i32> {
@@ -97,4 +103,23 @@ fn report(address: &str, topics: &[Topic]) -> Result<Option<Report>, Failure> {
         all.topics.extend(report.topics.into_iter().map(|topic| (topic.id.0, topic)));
     }
     Ok(Some(all))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_dead_broker_does_not_give_apache_kafka_a_record() {
+        let (corelog, kafka, dead) = (Ok(Some(())), Ok(None), Err(()));
+        for (answers, expected) in [
+            (vec![], false),
+            (vec![kafka], false),
+            (vec![kafka, dead], false),
+            (vec![dead], true),
+            (vec![kafka, corelog, dead], true),
+        ] {
+            assert_eq!(is_recorded(&answers), expected, "{answers:?}");
+        }
+    }
 }
