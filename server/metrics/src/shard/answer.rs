@@ -26,7 +26,7 @@ pub fn answer_questions(
     check: Box<CheckOffsets>,
 ) -> impl Future<Output = ()> + use<> {
     let (mut questions, stop) = (monitor.register(counters.shard.shard()), monitor.stop.clone());
-    monitor.usage.register(counters.marks.clone());
+    monitor.usage.register(counters.marker.marks());
     async move {
         let mut submitted = Submitted::new();
         loop {

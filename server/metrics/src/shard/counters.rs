@@ -2,7 +2,6 @@
 
 use std::cell::RefCell;
 use std::rc::Rc;
-use std::sync::Arc;
 
 use corelog_core::io::effect::Notice;
 use corelog_core::io::notice::ClusterNotice;
@@ -16,24 +15,24 @@ use super::topics::TopicCounters;
 use crate::clients::Roster;
 use crate::monitor::Totals;
 use crate::shares::GroupTotals;
-use crate::usage::Marks;
+use crate::usage::Marker;
 
 /// Shared by the connections of a shard.
 pub struct ShardCounters {
     pub(super) shard: ShardHandle,
     pub(super) totals: RefCell<Totals>,
     pub(super) topics: RefCell<TopicCounters>,
-    pub(super) marks: Arc<Marks>,
+    pub(super) marker: Marker,
     pub(super) clients: RefCell<ClientCounters>,
     pub(super) roster: RefCell<Roster>,
 }
 
 impl ShardCounters {
     pub fn new(shard: ShardHandle, max_share_groups: usize) -> Rc<ShardCounters> {
-        let (topics, clients, roster) = Default::default();
+        let (topics, marker, clients, roster) = Default::default();
         let shares = GroupTotals::new(max_share_groups);
         let totals = RefCell::new(Totals { shares, ..Totals::default() });
-        Rc::new(ShardCounters { shard, totals, topics, marks: Arc::default(), clients, roster })
+        Rc::new(ShardCounters { shard, totals, topics, marker, clients, roster })
     }
 
     /// Notes what the core tells once, and cannot be asked for.

@@ -154,7 +154,7 @@ impl RequestMeter {
 
     /// The client may use the topic, and sets about it.
     pub fn uses(&self, topic: TopicId, kind: Use) {
-        self.counters.marks.set(topic, kind);
+        self.counters.marker.set(topic, kind);
     }
 
     /// A batch was acknowledged.

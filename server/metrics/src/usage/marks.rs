@@ -1,7 +1,9 @@
 //! The topics that a shard's clients have used since the ledger last looked.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use corelog_core::id::TopicId;
 
@@ -15,22 +17,73 @@ pub enum Use {
 /// Indexed by [`Use`].
 pub(super) type Marked = BTreeMap<TopicId, [bool; 2]>;
 
+/// Topics whose marks a [`Marker`] remembers.
+const SLOTS: usize = 32;
+
 /// Behind a lock rather than a question, since a shard that stops answers none. Other threads hold
 /// the lock only to swap the map, once in a few seconds.
 #[derive(Debug, Default)]
 #[repr(align(128))]
-pub(crate) struct Marks(Mutex<Marked>);
+pub(crate) struct Marks {
+    marked: Mutex<Marked>,
+    /// How often the map was taken. It changes only under the lock.
+    round: AtomicU64,
+}
 
 impl Marks {
-    pub(crate) fn set(&self, topic: TopicId, kind: Use) {
-        self.lock().entry(topic).or_default()[kind as usize] = true;
-    }
-
     pub(super) fn take(&self) -> Marked {
-        std::mem::take(&mut self.lock())
+        let mut marked = self.lock();
+        self.round.fetch_add(1, Ordering::SeqCst);
+        std::mem::take(&mut *marked)
     }
 
     fn lock(&self) -> MutexGuard<'_, Marked> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.marked.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// A topic, and the round in which it was marked.
+type Slot = Cell<Option<(TopicId, u64)>>;
+
+/// A shard's way to its marks. A mark that it remembers from this round costs no lock.
+#[derive(Default)]
+pub(crate) struct Marker {
+    marks: Arc<Marks>,
+    /// Indexed by a byte of the topic's random id, and by [`Use`].
+    slots: [[Slot; 2]; SLOTS],
+}
+
+impl Marker {
+    pub(crate) fn marks(&self) -> Arc<Marks> {
+        self.marks.clone()
+    }
+
+    /// A use that is skipped precedes the end of its round, and so the time that the mark gets.
+    pub(crate) fn set(&self, topic: TopicId, kind: Use) {
+        let mark = Some((topic, self.marks.round.load(Ordering::SeqCst)));
+        let slot = &self.slots[usize::from(topic.0[15]) % SLOTS][kind as usize];
+        if slot.replace(mark) != mark {
+            self.marks.lock().entry(topic).or_default()[kind as usize] = true;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_round_has_its_own_uses_also_of_topics_that_share_a_slot() {
+        let marker = Marker::default();
+        let (one, other) = (TopicId([0; 16]), TopicId([SLOTS as u8; 16]));
+        for _ in 0..2 {
+            marker.set(other, Use::Write);
+            marker.set(one, Use::Write);
+            marker.set(one, Use::Write);
+            marker.set(one, Use::Read);
+            let expected = Marked::from([(one, [true, true]), (other, [true, false])]);
+            assert_eq!(marker.marks().take(), expected);
+            assert!(marker.marks().take().is_empty());
+        }
     }
 }

@@ -25,10 +25,11 @@ use corelog_security::clock::now_ms;
 use corelog_wire::messages::usage::UsageReport;
 
 use ledger::{Ledger, Moment, Placed};
-pub(crate) use marks::Marks;
+pub(crate) use marks::Marker;
+use marks::Marks;
 pub use marks::Use;
 
-/// Shared by all threads. A shard only calls [`Marks::set`], since the rest takes time.
+/// Shared by all threads. A shard only calls [`Marker::set`], since the rest takes time.
 #[derive(Default)]
 pub struct Usage {
     shards: Mutex<Vec<Arc<Marks>>>,
