@@ -91,6 +91,8 @@ const CLOCKS: &[&str] = &[
     "server/security/src/sasl/oauth/http.rs",
     // The audit log's rate limit, which shards, work threads and the controller share.
     "server/kafka/src/authorization/audit.rs",
+    // The record of use, which is saved once more when the shards and their clock have ended.
+    "server/metrics/src/usage/mod.rs",
     // The store's threads.
     "server/store/src/",
     // The quorum's threads.

@@ -1,8 +1,6 @@
 //! Reports when topics were last used, and how fast a group reads. The command line asks in
 //! DescribeLogDirs, and needs no right on the cluster for that.
 
-use std::time::Instant;
-
 use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::id::TopicId;
 use corelog_drive::{Answer, Close};
@@ -38,7 +36,8 @@ pub(crate) async fn of_group(mut call: Call, query: PaceQuery) -> Result<Answer,
         return call.respond(DescribeLogDirsResponse { pace, ..Default::default() }).await;
     }
     monitor.activity.watch();
-    let find = move || monitor.paces.report(&query.group_id, Instant::now());
+    let now = call.broker.shard.instant();
+    let find = move || monitor.paces.report(&query.group_id, now);
     let mut topics = call.broker.shard.offload(find).await;
     call.grow(topics.len() as u64 * PACE_BYTES).await;
     call.respond_offloaded(move || {

@@ -3,18 +3,17 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
 
-use corelog_core::id::{Offset, TopicPartition};
+use corelog_core::id::{Instant, Offset, TopicPartition};
 use corelog_wire::messages::usage::TopicPace;
 
 use crate::activity::signed;
 
 /// Rates are measured over at least this time, once a group has been surveyed for so long.
-const WINDOW: Duration = Duration::from_secs(60);
+const WINDOW_MS: u64 = 60_000;
 
 /// A position that no survey has found for so long is forgotten: twice their longest pause.
-const STALE: Duration = Duration::from_secs(600);
+const STALE_MS: u64 = 600_000;
 
 /// Pairs of a group and a topic that are measured.
 pub(crate) const MOST_PAIRS: usize = 50_000;
@@ -22,6 +21,7 @@ pub(crate) const MOST_PAIRS: usize = 50_000;
 /// Sums over the partitions of a topic in which a group has an offset.
 #[derive(Clone, Copy, Debug)]
 struct Sample {
+    /// The end of its survey, by the shards' clock. [`Paces::add`] sets it.
     at: Instant,
     /// A hash of those partitions.
     partitions: u64,
@@ -42,7 +42,6 @@ impl Position {
     pub(crate) fn new(
         pair: (Arc<str>, Arc<str>),
         partitions: impl Iterator<Item = (TopicPartition, Offset, u64)>,
-        at: Instant,
     ) -> Position {
         let (mut hasher, mut read, mut written) = (DefaultHasher::new(), 0_u64, 0_u64);
         for (partition, end, lag) in partitions {
@@ -50,7 +49,8 @@ impl Position {
             written = written.saturating_add(end.0.unsigned_abs());
             read = read.saturating_add(end.0.unsigned_abs().saturating_sub(lag));
         }
-        Position { pair, sample: Sample { at, partitions: hasher.finish(), read, written } }
+        let (at, partitions) = (Instant::default(), hasher.finish());
+        Position { pair, sample: Sample { at, partitions, read, written } }
     }
 }
 
@@ -68,12 +68,12 @@ impl Paces {
         let mut earlier = std::mem::take(&mut *all);
         for Position { pair, sample } in positions {
             let mut samples = earlier.remove(&pair).unwrap_or_default();
-            push(&mut samples, sample);
+            push(&mut samples, Sample { at: now, ..sample });
             all.insert(pair, samples);
         }
         if !is_complete {
             let room = MOST_PAIRS.saturating_sub(all.len());
-            let is_fresh = |last: &Sample| now.duration_since(last.at) < STALE;
+            let is_fresh = |last: &Sample| now.ms_since(last.at) < STALE_MS;
             let kept = earlier.into_iter().filter(|(_, it)| it.back().is_some_and(is_fresh));
             all.extend(kept.take(room));
         }
@@ -86,8 +86,8 @@ impl Paces {
         let own = all.range(from..).take_while(|((name, _), _)| **name == *group);
         let pace = |((_, topic), samples): (&(Arc<str>, Arc<str>), &VecDeque<Sample>)| {
             let (first, last) = samples.front().zip(samples.back())?;
-            let duration_ms = signed(last.at.duration_since(first.at).as_millis() as u64);
-            (duration_ms > 0 && now.duration_since(last.at) < STALE).then(|| TopicPace {
+            let duration_ms = signed(last.at.ms_since(first.at));
+            (duration_ms > 0 && now.ms_since(last.at) < STALE_MS).then(|| TopicPace {
                 topic: (**topic).into(),
                 duration_ms,
                 read: signed(last.read - first.read),
@@ -111,7 +111,7 @@ fn push(samples: &mut VecDeque<Sample>, new: Sample) {
         samples.clear();
     }
     samples.push_back(new);
-    while samples.get(1).is_some_and(|second| new.at.duration_since(second.at) >= WINDOW) {
+    while samples.get(1).is_some_and(|second| new.at.ms_since(second.at) >= WINDOW_MS) {
         samples.pop_front();
     }
 }
@@ -124,7 +124,7 @@ mod tests {
 
     #[test]
     fn a_pace_covers_the_last_minute_and_starts_over_after_a_jump() {
-        let (paces, began) = (Paces::default(), Instant::now());
+        let paces = Paces::default();
         // The second, and the partitions with the end and lag of each; seconds, read and written.
         for (name, second, found, is_complete, expected) in [
             ("one survey", 0, Some((1, 100, 90)), true, None),
@@ -141,12 +141,12 @@ mod tests {
             ("idle", 1_040, Some((2, 170, 0)), true, Some((10, 0, 0))),
             ("gone", 1_050, None, true, None),
         ] {
-            let now = began + Duration::from_secs(second);
+            let now = Instant(second * 1_000_000);
             let position = |(count, end, lag): (u32, i64, u64)| {
                 let at =
                     |index| TopicPartition { index: PartitionIndex(index), ..Default::default() };
                 let partitions = (0..count).map(|index| (at(index), Offset(end), lag));
-                Position::new(("g".into(), "t".into()), partitions, now)
+                Position::new(("g".into(), "t".into()), partitions)
             };
             paces.add(found.map(position).into_iter().collect(), is_complete, now);
             let found = paces.report("g", now).pop();

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use corelog_core::group::lost_end::current_epoch;
 use corelog_core::group::request::{
@@ -403,7 +403,7 @@ impl Survey<'_> {
             let pair = (of.group.0.clone(), lags[0].topic.clone());
             let end =
                 |it: &PartitionLag| Some((it.partition, self.range(&it.partition)?.1, it.records));
-            self.positions.push(Position::new(pair, lags.iter().filter_map(end), Instant::now()));
+            self.positions.push(Position::new(pair, lags.iter().filter_map(end)));
         }
     }
 

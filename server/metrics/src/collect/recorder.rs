@@ -9,7 +9,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use corelog_core::id::Now;
 use corelog_core::metadata::record::BrokerId;
@@ -199,9 +199,12 @@ impl Recorder {
         let mut rotation = Rotation::default();
         loop {
             let mut found = self.timed(Box::pin(self.collector.backlog(&mut rotation))).await.ok();
-            if let Some(((lag, ..), _)) = &mut found {
+            if let Some(((lag, ..), _)) = &mut found
+                && let Ok(shards) = self.monitor.shards()
+                && let Ok(now) = shards.instant().await
+            {
                 let positions = std::mem::take(&mut lag.positions);
-                self.monitor.paces.add(positions, lag.is_complete, Instant::now());
+                self.monitor.paces.add(positions, lag.is_complete, now);
             }
             let took = found.as_ref().map_or(Duration::ZERO, |(_, took)| *took);
             let is_complete = found.as_ref().is_some_and(|((lag, ..), _)| lag.is_complete);
