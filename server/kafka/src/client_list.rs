@@ -11,10 +11,10 @@ use crate::authorization::is_broker;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::client::Client;
-use crate::peers::VERIFIER;
 
 /// The client ids under which a node logs in to others, apart from those with its own id.
-const OF_NODES: [&str; 3] = [VERIFIER, "corelog-metrics", "corelog-schema-validation"];
+const OF_NODES: [&str; 3] =
+    ["AddPartitionsManager", "corelog-metrics", "corelog-schema-validation"];
 
 /// The client of a connection that sends this `client.id`.
 pub(crate) fn key(broker: &Broker, client: &Client, id: &str) -> ClientKey {
@@ -53,6 +53,7 @@ pub(crate) async fn answer(mut call: Call, query: ClientQuery) -> Result<Answer,
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::peers::VERIFIER;
 
     #[test]
     fn the_ids_of_nodes_are_recognised() {
