@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use clap::{Args, Subcommand};
+use corelog_core::settings::cluster::{CORELOG_HISTORY, CORELOG_VERSION};
 use corelog_wire::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
 use serde::Serialize;
 
 use crate::client::{ClientArguments, Connection, connect, feature_levels};
 use crate::cluster::voters::Route;
+use crate::confirm::confirm;
 use crate::escape::Escaped;
 use crate::failure::{Failure, check};
 use crate::output::{Table, print};
@@ -27,7 +29,7 @@ pub(super) enum FeatureCommand {
     /// Raise levels, if every node supports them. A higher metadata.version cannot be undone.
     Upgrade(ChangeArguments),
     /// Lower levels, if that loses no metadata. Level 0 disables a feature.
-    Downgrade(ChangeArguments),
+    Downgrade(DowngradeArguments),
 }
 
 #[derive(Debug, Args)]
@@ -49,6 +51,18 @@ pub(super) struct ChangeArguments {
     dry_run: bool,
     #[command(flatten)]
     target: Target,
+}
+
+#[derive(Debug, Args)]
+pub(super) struct DowngradeArguments {
+    #[command(flatten)]
+    change: ChangeArguments,
+    /// Let corelog.version=0 delete the history of the backups, which nothing brings back
+    #[arg(long)]
+    purge_history: bool,
+    /// Purge the history without a question
+    #[arg(long, requires = "purge_history")]
+    yes: bool,
 }
 
 fn level(text: &str) -> Result<(String, i16), &'static str> {
@@ -90,9 +104,21 @@ type Supported = BTreeMap<String, (i16, i16)>;
 pub(super) fn run(command: FeatureCommand) -> Result<(), Failure> {
     match command {
         FeatureCommand::List(target) => print(target.client.output, &list(&target)?),
-        FeatureCommand::Upgrade(arguments) => change(&arguments, UPGRADE),
-        FeatureCommand::Downgrade(arguments) => change(&arguments, SAFE_DOWNGRADE),
+        FeatureCommand::Upgrade(arguments) => change(&arguments, UPGRADE, None),
+        FeatureCommand::Downgrade(arguments) => downgrade(&arguments),
     }
+}
+
+fn downgrade(arguments: &DowngradeArguments) -> Result<(), Failure> {
+    let ChangeArguments { levels, dry_run, target } = &arguments.change;
+    if arguments.purge_history {
+        if !levels.contains(&(CORELOG_VERSION.to_owned(), 0)) {
+            return Err(Failure::Usage(format!("--purge-history needs {CORELOG_VERSION}=0")));
+        } else if !arguments.yes && !dry_run {
+            confirm(target.client.output, "purge", "the history of all topics")?;
+        }
+    }
+    change(&arguments.change, SAFE_DOWNGRADE, arguments.purge_history.then_some(CORELOG_HISTORY))
 }
 
 fn list(target: &Target) -> Result<Features, Failure> {
@@ -135,18 +161,21 @@ impl Features {
     }
 }
 
-fn change(arguments: &ChangeArguments, upgrade_type: i8) -> Result<(), Failure> {
+/// The request also sets `order` to 0, which is no feature.
+fn change(arguments: &ChangeArguments, kind: i8, order: Option<&str>) -> Result<(), Failure> {
     let ChangeArguments { levels, dry_run, target } = arguments;
     if BTreeMap::from_iter(levels.iter().cloned()).len() < levels.len() {
         return Err(Failure::Usage("a feature is named twice; give each one level".to_owned()));
     }
+    let named = levels.iter().map(|(name, level)| (name.as_str(), *level));
+    let updates = Vec::from_iter(named.chain(order.map(|name| (name, 0))));
     // From the first attempt, which may take effect although its response is lost.
     let mut previous = None;
     let mut attempt = |node: &mut Connection| {
         if previous.is_none() {
             previous = Some(feature_levels(node)?);
         }
-        update(node, arguments, upgrade_type)
+        update(node, &updates, kind, *dry_run)
     };
     if let Some(addresses) = &target.controller {
         Route::through(addresses).at_leader(attempt)?;
@@ -169,17 +198,22 @@ fn change(arguments: &ChangeArguments, upgrade_type: i8) -> Result<(), Failure> 
     print(target.client.output, &Changes { features: features.collect(), dry_run: *dry_run })
 }
 
-fn update(node: &mut Connection, arguments: &ChangeArguments, kind: i8) -> Result<(), Failure> {
-    let key = |(name, level): &(String, i16)| FeatureUpdateKey {
-        feature: name.as_str().into(),
-        max_version_level: *level,
+fn update(
+    node: &mut Connection,
+    levels: &[(&str, i16)],
+    kind: i8,
+    validate_only: bool,
+) -> Result<(), Failure> {
+    let key = |&(name, level): &(&str, i16)| FeatureUpdateKey {
+        feature: name.into(),
+        max_version_level: level,
         allow_downgrade: false,
         upgrade_type: kind,
     };
     let response = node.call(&UpdateFeaturesRequest {
         timeout_ms: TIMEOUT_MS,
-        feature_updates: arguments.levels.iter().map(key).collect(),
-        validate_only: arguments.dry_run,
+        feature_updates: levels.iter().map(key).collect(),
+        validate_only,
     })?;
     check(response.error_code, response.error_message, || "features cannot be changed".to_owned())?;
     // Before Kafka 4.0 each feature has a result of its own.

@@ -176,3 +176,22 @@ def test_the_requests_for_one_name_do_not_grow_with_the_other_topics(site):
         add(names)
         # A listing, the record, the topic, its manifest and `cluster`, once the broker is idle.
         eventually(lambda: requests() <= 5, True, "at most five requests")
+
+
+def test_a_downgrade_deletes_the_history_only_on_order(site):
+    own = settings(site, "lowered-store") | {"remote.log.manager.task.interval.ms": 200}
+    node = site.new_cluster("lowered", own, is_secured=False)[0]
+    store = site.directory / "lowered-store"
+    create(node, store, "people", ["deleted-record"])
+    save(node, "people", ["stays"])
+    node.cli("topic", "delete-records", "people", "--before", "1")
+    eventually(lambda: rows(node, "people")[0]["history_bytes"] > 0, True, "the retired object")
+    downgrade, purge = ("feature", "downgrade", "corelog.version=0"), "--purge-history"
+    has(refused(node, *downgrade), "would delete the history", purge)
+    has(refused(node, *downgrade, purge), "--yes")
+    has(node.attempt("feature", "downgrade", "group.version=0", purge).stderr, downgrade[-1])
+    has(node.cli(*downgrade, purge, "--dry-run"), "would change corelog.version")
+    assert holds(store, "deleted-record")
+    has(node.cli(*downgrade, purge, "--yes"), "changed corelog.version")
+    eventually(lambda: holds(store, "deleted-record"), False, "the history")
+    assert holds(store, "stays")

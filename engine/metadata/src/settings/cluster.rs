@@ -27,6 +27,10 @@ pub const COPIES_LEVEL: i16 = 5;
 /// every node supports it.
 pub const HISTORY_LEVEL: i16 = 6;
 
+/// No feature, but the order to purge the history. A request that lowers [`CORELOG_VERSION`] below
+/// [`HISTORY_LEVEL`] gives it by also setting this name to 0.
+pub const CORELOG_HISTORY: &str = "corelog.history";
+
 /// The longest time between two heartbeats of a broker that registers with [`CORELOG_VERSION`].
 pub const SHORT_HEARTBEAT_MS: u64 = 500;
 

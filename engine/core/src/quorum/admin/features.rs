@@ -13,7 +13,7 @@ use crate::metadata::{Image, Record, clear_elr, features};
 use crate::quorum::draft::Draft;
 use crate::quorum::partitions::ELR_VERSION;
 use crate::settings::cluster::{
-    COPIES_LEVEL, CORELOG_LEVELS, CORELOG_VERSION, HISTORY_LEVEL, finalized_level,
+    COPIES_LEVEL, CORELOG_HISTORY, CORELOG_LEVELS, CORELOG_VERSION, HISTORY_LEVEL, finalized_level,
 };
 use crate::settings::controller::{KRAFT_LEVEL, MIN_ISR};
 use crate::{mirror, tiered};
@@ -53,14 +53,17 @@ pub(super) fn decide(
         KRAFT_VERSION => KRAFT_LEVEL,
         _ => image.features().get(name).copied().unwrap_or(0),
     };
+    let purges = updates.iter().any(|update| update.name == CORELOG_HISTORY);
     let (levels, result) = features::decide_with(updates, current, |update, now| {
-        let mut all = controller_features().chain([(CORELOG_VERSION, CORELOG_LEVELS)]);
+        let own = [(CORELOG_VERSION, CORELOG_LEVELS), (CORELOG_HISTORY, 0..=0)];
+        let mut all = controller_features().chain(own);
         let supported = all.find(|(name, _)| *name == update.name);
         features::check(update, now, supported.map(|(_, levels)| levels))?;
         if update.level == now {
             return Ok(());
         } else if update.name == CORELOG_VERSION {
             check_own_level(image, update.level)?;
+            check_history(image, update.level, purges)?;
         }
         let asked = voters.iter().filter(|(_, report)| report.is_some() || !update.is_downgrade);
         check_nodes(image, &Vec::from_iter(asked.copied()), &update.name, update.level)
@@ -103,6 +106,20 @@ fn check_own_level(image: &Image, level: i16) -> Result<(), FeatureFault> {
         COPIES_LEVEL.. => Ok(()),
         _ => Err(FeatureFault::Unsupported(COPIES_LEVEL..=*CORELOG_LEVELS.end())),
     }
+}
+
+/// Below [`HISTORY_LEVEL`] the brokers delete the history. Kafka's "unsafe" downgrade is no order
+/// for that: it speaks of metadata, and scripts pass it without knowing of a history.
+fn check_history(image: &Image, level: i16, purges: bool) -> Result<(), FeatureFault> {
+    let ends_it = level < HISTORY_LEVEL && finalized_level(image) >= HISTORY_LEVEL;
+    if ends_it && tiered::has_backup_objects(image) && !purges {
+        return Err(FeatureFault::InUse(format!(
+            "that would delete the history of the backups; first restore what you need from \
+             `corelog topic history`, then run `corelog feature downgrade {CORELOG_VERSION}=0 \
+             --purge-history`"
+        )));
+    }
+    Ok(())
 }
 
 pub(super) fn check_nodes(

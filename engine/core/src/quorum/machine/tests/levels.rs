@@ -5,7 +5,9 @@ use crate::metadata::Outcome;
 use crate::metadata::command::FeatureUpdate;
 use crate::metadata::image::Features;
 use crate::metadata::tiering::TieringCommand;
-use crate::settings::cluster::{COPIES_LEVEL, HISTORY_LEVEL, UNFINALIZED_LEVEL, finalized_level};
+use crate::settings::cluster::{
+    COPIES_LEVEL, CORELOG_HISTORY, HISTORY_LEVEL, UNFINALIZED_LEVEL, finalized_level,
+};
 use crate::{mirror, tiered};
 
 /// The highest levels of 0.2.0, of 0.3.0 and of a node that has no history.
@@ -139,6 +141,33 @@ fn a_cluster_with_a_store_gets_the_history_once_every_node_supports_it() {
         rig.join(of_level(1, broker));
         assert_eq!(accepts(&mut rig, command, voters), expected > 0, "{broker} {voters:?}");
         assert_eq!(finalized_level(rig.image()), expected, "{broker} {voters:?}");
+    }
+}
+
+#[test]
+fn a_downgrade_deletes_a_history_only_with_the_order_to_purge_it() {
+    // Whether the store has backups, the level of the order, and the cluster's level afterwards.
+    for (has_backups, order, expected) in [
+        (false, None, 0),
+        (true, None, HISTORY_LEVEL),
+        (true, Some(1), HISTORY_LEVEL),
+        (true, Some(0), 0),
+    ] {
+        let (mut rig, voters) = (Rig::active(settings()), [HISTORY_LEVEL; 2]);
+        rig.join(of_level(1, HISTORY_LEVEL));
+        let names = [tiered::OWNER].into_iter().chain(has_backups.then_some(tiered::BACKED_UP));
+        let configs = names.map(|name| (name.into(), Some("a".into()))).collect();
+        assert!(accepts(&mut rig, Command::Tiering(TieringCommand::SetConfigs(configs)), &voters));
+        let levels = order.map(|level| (CORELOG_HISTORY, level)).into_iter();
+        let updates = levels.chain([(CORELOG_VERSION, 0)]).map(|(name, level)| FeatureUpdate {
+            name: name.into(),
+            level,
+            is_downgrade: true,
+        });
+        let command = Command::UpdateFeatures(updates.collect(), Mode::Apply);
+        assert_eq!(accepts(&mut rig, command, &voters), expected == 0, "{has_backups} {order:?}");
+        assert_eq!(finalized_level(rig.image()), expected, "{has_backups} {order:?}");
+        assert!(!rig.image().knows_feature(CORELOG_HISTORY));
     }
 }
 
