@@ -244,7 +244,7 @@ impl Catalog {
             (self.cx.generation, self.cx.keep_ms) = (term.0, backups::keep_ms(cluster, &self.cx));
             keeper.topics.poll(&mut self.cx);
             keeper.snapshots.poll(cluster, &mut self.cx);
-            keeper.sweeper.poll(backups::are_over(cluster, &self.cx), &mut self.cx);
+            keeper.sweeper.poll(cluster, &mut self.cx);
             keeper.purges.poll(&mut self.cx);
             self.level.poll(&mut self.cx);
         } else {

@@ -334,6 +334,31 @@ def test_a_cluster_goes_back_and_forth(site):
     assert "unknown topics" not in node.logged(), "a restore has left a folder behind"
 
 
+def test_a_revived_topic_stays_deleted_at_a_time_after_its_deletion(site):
+    """With such an interval, the snapshot that follows the deletion is seconds late."""
+    own = settings(site, "revived") | {"remote.log.backup.interval.ms": "1h"}
+    old = site.node("as-of-revived", own)
+    eventually(lambda: any((site.directory / "revived").glob("metadata/*")), True, "a snapshot")
+    new, watcher = (start(site, f"revived-{name}", "revived") for name in ("new", "watcher"))
+
+    def planned(*flags):
+        done = watcher.attempt(*RESTORE, "--dry-run", "-o", "json", *flags)
+        return done.stderr or [one["name"] for one in json.loads(done.stdout)["topics"]]
+
+    create(old, "doomed")
+    eventually(lambda: planned("--as-of", now()), ["doomed"], "the snapshot")
+    before = now()
+    old.cli("topic", "delete", "doomed", "--yes")
+    deleted = ask(old, "topic", "history", "doomed")["topics"][0]["deleted_ms"]
+    old.kill()
+    new.cli(*RESTORE, "--as-of", before)
+    flags = site.directory / "revived" / "deleted"
+    eventually(lambda: any(it.is_file() for it in flags.rglob("*")), False, "the keeper's audit")
+    eventually(planned, ["doomed"], "the last state")
+    expect(planned("--as-of", before), ["doomed"], "the topics before the deletion")
+    expect(planned("--as-of", f"@{deleted}"), [], "the topics after the deletion")
+
+
 def folder_of(store, name):
     return next(path.parent for path in store.glob("*/topic") if name in path.read_bytes())
 

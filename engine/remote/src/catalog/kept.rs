@@ -63,9 +63,12 @@ impl Kept {
         self.unreadable.remove(name);
     }
 
+    fn of(&self, topic: TopicId) -> impl Iterator<Item = (&Name, &Option<Record>)> {
+        self.records.range((topic, String::new())..).take_while(move |((id, _), _)| *id == topic)
+    }
+
     pub(super) fn keys_of(&self, topic: TopicId) -> impl Iterator<Item = &String> {
-        let names = self.records.range((topic, String::new())..).map(|(name, _)| name);
-        names.take_while(move |(id, _)| *id == topic).map(|(_, key)| key)
+        self.of(topic).map(|((_, key), _)| key)
     }
 
     pub(super) fn has(&self, topic: TopicId) -> bool {
@@ -74,9 +77,7 @@ impl Kept {
 
     /// Whether a topic is known to be kept for longer than this after its deletion.
     pub(super) fn outlasts(&self, topic: TopicId, ms: u64) -> bool {
-        let all = self.records.range((topic, String::new())..);
-        let mut own = all.take_while(|((id, _), _)| *id == topic);
-        own.any(|(_, record)| record.is_some_and(|one| one.keep_ms > ms))
+        self.of(topic).any(|(_, record)| record.is_some_and(|one| one.keep_ms > ms))
     }
 
     pub(super) fn next_unread(&self) -> Option<&Name> {
@@ -106,9 +107,19 @@ impl Kept {
         true
     }
 
-    pub(super) fn expired(&self, cx: &Context) -> Vec<Name> {
-        let is_over = |one: Record| cx.has_passed(one.deleted, one.keep_ms);
-        let expired = self.records.iter().filter(|(_, record)| record.is_some_and(is_over));
+    /// The records that may go. `oldest` is the time of the oldest snapshot. If a restore has
+    /// revived a topic, only its record says that it was deleted after such a snapshot.
+    pub(super) fn expired(&self, oldest: Option<Timestamp>, cx: &Context) -> Vec<Name> {
+        let is_over = |one: &Record| cx.has_passed(one.deleted, one.keep_ms);
+        let stays = |topic| {
+            cx.image.topic_by_id(topic).is_some()
+                || self.of(topic).any(|(_, record)| !record.as_ref().is_some_and(is_over))
+        };
+        let may_go = |topic, one: &Record| {
+            is_over(one) && !(oldest.is_some_and(|taken| taken <= one.deleted) && stays(topic))
+        };
+        let expired =
+            self.records.iter().filter(|(name, it)| it.is_some_and(|it| may_go(name.0, &it)));
         expired.map(|(name, _)| name.clone()).collect()
     }
 

@@ -21,7 +21,7 @@ use super::deletion::{Deletion, Progress};
 use super::kept::{Kept, Name};
 use super::problem::Problem;
 use super::topics::needs_object;
-use super::{marks, purges};
+use super::{backups, marks, purges};
 use crate::cluster::ClusterObject;
 use crate::keys::{self, Key};
 use crate::store::{Response, StoreError, StoreResult};
@@ -95,19 +95,20 @@ impl Sweeper {
         self.totals
     }
 
-    pub(super) fn poll(&mut self, are_backups_over: bool, cx: &mut Context) {
+    pub(super) fn poll(&mut self, cluster: &ClusterObject, cx: &mut Context) {
         if self.compared.as_ref().is_none_or(|old| old.version() != cx.image.version()) {
             self.note_deletions(cx);
         }
         if !self.task.is_ready(cx) {
             return;
         }
+        let are_backups_over = backups::are_over(cluster, cx);
         if std::mem::replace(&mut self.are_backups_over, are_backups_over) != are_backups_over {
             self.cleared.clear();
             self.hasten_audit(cx.now.instant);
         }
         if cx.now.instant >= self.next_expiry {
-            self.expire(cx);
+            self.expire(cluster, cx);
         }
         match self.next_request(cx) {
             Some((id, step)) => self.task.wait(id, step),
@@ -191,10 +192,10 @@ impl Sweeper {
         latest.filter(|(topic, number)| self.purging.get(topic) != Some(number)).collect()
     }
 
-    fn expire(&mut self, cx: &Context) {
+    fn expire(&mut self, cluster: &ClusterObject, cx: &Context) {
         self.next_expiry = cx.after(cx.settings.settle_ms);
         self.totals = self.kept.totals(cx);
-        for (topic, key) in self.kept.expired(cx) {
+        for (topic, key) in self.kept.expired(cluster.oldest_snapshot().map(|one| one.taken), cx) {
             if cx.image.topic_by_id(topic).is_some() {
                 self.discard(key);
             } else if self.is_gone(topic, cx) && !restores::is_source(&cx.image, topic) {

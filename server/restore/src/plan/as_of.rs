@@ -116,9 +116,6 @@ pub(crate) struct Fates {
     /// The deletions by the snapshot's own cluster. A restore may have revived such a topic, and
     /// its cluster may have deleted it again.
     pub(crate) ended: BTreeMap<TopicId, Timestamp>,
-    /// Those that this cluster had deleted by its next snapshot. The cluster that revives a topic
-    /// removes the record of that deletion, and with it the time.
-    pub(crate) removed_next: BTreeSet<TopicId>,
     /// All that were ever deleted.
     pub(crate) flagged: BTreeSet<TopicId>,
 }
@@ -151,16 +148,6 @@ impl Fates {
             }
             true
         });
-        let is_undated = |id| self.removed_next.contains(id) && !self.ended.contains_key(id);
-        let undated = topics.iter().filter(|(id, _)| is_undated(id));
-        let undated = Vec::from_iter(undated.map(|(_, topic)| &topic.name));
-        if !undated.is_empty() {
-            report.changed.insert(format!(
-                "topics come back that may have been deleted by that time, since an earlier \
-                 restore has revived them; delete those that you do not want: {}",
-                some(&undated)
-            ));
-        }
         if !revived.is_empty() {
             report
                 .changed
@@ -236,32 +223,25 @@ mod tests {
     #[test]
     fn a_revived_topic_stays_deleted_at_a_time_after_its_deletion() {
         let id = TopicId([1; 16]);
-        for (ended, kept, is_removed, is_live, comes_back, is_doubted) in [
-            (Some(15), Some(15), true, true, false, false),
-            (Some(15), Some(40), true, false, false, false),
-            (Some(25), Some(25), true, true, true, false),
-            (Some(25), Some(40), true, false, true, false),
+        for (ended, kept, is_live, comes_back) in [
+            (Some(15), Some(15), true, false),
+            (Some(15), Some(40), false, false),
+            (Some(25), Some(25), true, true),
+            (Some(25), Some(40), false, true),
             // A fenced cluster has deleted it.
-            (None, Some(15), false, true, true, false),
-            // The record of the first deletion is gone.
-            (None, None, true, true, true, true),
-            (None, Some(40), true, false, true, true),
+            (None, Some(15), true, true),
         ] {
             let fates = Fates {
                 live: BTreeMap::from_iter(is_live.then(|| (id, "t".to_owned()))),
                 kept: BTreeMap::from_iter(kept.map(|at| (id, Timestamp(at)))),
-                removed_next: BTreeSet::from_iter(is_removed.then_some(id)),
                 ended: BTreeMap::from_iter(ended.map(|at| (id, Timestamp(at)))),
                 flagged: [id].into(),
             };
             let (mut topics, times) =
                 (vec![(id, TopicObject::default())], (Timestamp(10), Timestamp(20)));
-            let mut report = Report::default();
-            let later = fates.choose(&mut topics, times, &mut report);
+            let later = fates.choose(&mut topics, times, &mut Report::default());
             let expected = (comes_back, is_live && !comes_back);
             assert_eq!((!topics.is_empty(), !later.is_empty()), expected, "{ended:?} {kept:?}");
-            let has_note = report.changed.iter().any(|it| it.contains("may have been deleted"));
-            assert_eq!(has_note, is_doubted, "{ended:?} {kept:?}");
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The steps that only a cluster's restore to an earlier time has.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use corelog_base::id::{PartitionIndex, Timestamp, TopicId, TopicPartition};
@@ -53,7 +53,6 @@ pub(super) async fn metadata(
         live: live.into_iter().map(|(id, object)| (id, object.name)).collect(),
         kept: deleted.iter().filter_map(|one| Some((one.id, one.deleted?))).collect(),
         ended: ended.iter().filter_map(|one| Some((one.id, one.deleted?))).collect(),
-        removed_next: removed_next(cx, cluster, (&saved, at.snapshot), newest).await,
         flagged: newest.flags.iter().map(|(id, _)| *id).collect(),
     };
     let report = &mut *cx.report.borrow_mut();
@@ -68,27 +67,6 @@ pub(super) async fn metadata(
         ));
     }
     Ok(Earlier { saved, topics, later })
-}
-
-/// The topics that a cluster had deleted by its next snapshot, if it no longer owns the store.
-/// They are only for a note, so a damaged snapshot stops no restore.
-async fn removed_next(
-    cx: &Context,
-    cluster: &ClusterObject,
-    (saved, snapshot): (&Saved, SnapshotRef),
-    newest: &Saved,
-) -> BTreeSet<TopicId> {
-    let generation = snapshot.revision.generation;
-    let next = cluster.snapshots().skip_while(|one| *one != snapshot).nth(1);
-    let next = next.filter(|one| {
-        one.revision.generation == generation && newest.revision.generation > generation
-    });
-    let Some(next) = next else { return BTreeSet::new() };
-    let Ok((image, _)) = catalog::snapshot_at(cx, cluster, next.taken).await else {
-        return BTreeSet::new();
-    };
-    let ids = saved.snapshot.topics().map(|topic| topic.id).chain(saved.objects.keys().copied());
-    ids.filter(|id| image.was_removed(*id)).collect()
 }
 
 /// A topic that has changed since a snapshot. The reading of the newest metadata has dealt with

@@ -65,6 +65,13 @@ impl Audit {
         let id = cx.request(|id| Output::Store(id, Operation::Folders(String::new())));
         (id, Box::new(Audit { purges, ..Audit::default() }))
     }
+
+    fn on_record(&mut self, key: &str) {
+        let Some(Key::Kept(id, _)) = keys::parse(key) else { return };
+        self.findings.unknown.remove(&id);
+        self.flagged.remove(&id);
+        self.records.insert((id, key.to_owned()));
+    }
 }
 
 impl Sweeper {
@@ -80,7 +87,7 @@ impl Sweeper {
                 (&flags[..], keys::KEPT)
             }
             (keys::KEPT, Response::Objects(records)) => {
-                records.iter().for_each(|(key, _)| self.audit_record(&mut audit, key, cx));
+                records.iter().for_each(|(key, _)| audit.on_record(key));
                 (&records[..], keys::PROBES)
             }
             (_, Response::Objects(probes)) => return self.end_audit(*audit, probes, cx),
@@ -110,17 +117,6 @@ impl Sweeper {
             // A previous owner has deleted its topic after the time that was restored.
             Some(_) if owner != cx.owner() => self.discard(key.to_owned()),
             Some(topic) => _ = audit.findings.revived.insert(id, topic.name.to_string()),
-        }
-    }
-
-    fn audit_record(&mut self, audit: &mut Audit, key: &str, cx: &Context) {
-        let Some(Key::Kept(id, owner)) = keys::parse(key) else { return };
-        audit.findings.unknown.remove(&id);
-        audit.flagged.remove(&id);
-        if owner != cx.owner() && cx.image.topic_by_id(id).is_some() {
-            self.discard(key.to_owned());
-        } else {
-            audit.records.insert((id, key.to_owned()));
         }
     }
 

@@ -193,6 +193,41 @@ fn snapshots_and_configs_are_found_by_time_also_after_a_restore() {
 }
 
 #[test]
+fn the_deletion_of_a_revived_topic_is_known_while_an_earlier_snapshot_is_kept() {
+    for is_deleted_again in [false, true] {
+        let mut world = keeping();
+        let before = world.image.clone();
+        world.delete(0);
+        world.run(5);
+        let key = keys::kept("0", id(0), tiered::owner(&world.image).unwrap());
+        // As if the cluster was lost before its next snapshot, and restored two days later.
+        let mut lost = world.cluster().unwrap();
+        (lost.snapshot, lost.previous) = (lost.previous, None);
+        lost.kept.clear();
+        world.catalogs.clear();
+        world.tick(2 * DAY);
+        let taken = lost.taken_over("new", "other", world.now.wall);
+        world.store.objects.insert(keys::CLUSTER.into(), taken.encode());
+        world.image = before;
+        world.set("", tiered::OWNER, Some("new"));
+        world.restart(1);
+        world.run(20);
+        if is_deleted_again {
+            world.delete(0);
+        } else {
+            world.set("0", "retention.ms", Some("1"));
+        }
+        world.run(20);
+        for is_known in [true, false] {
+            (0..48).for_each(|_| wait(&mut world, 3_600));
+            assert_eq!(world.store.objects.contains_key(&key), is_known, "{is_deleted_again}");
+            let objects = if is_deleted_again && !is_known { 0 } else { 5 };
+            assert_eq!((world.count(id(0)), world.status()), (objects, HEALTHY));
+        }
+    }
+}
+
+#[test]
 fn thinned_snapshots_keep_their_bounds_and_their_resolution() {
     for (bytes, most) in [(1, KEPT_SNAPSHOTS), (512 << 20, 8)] {
         let (mut cluster, mut world, mut time) = (ClusterObject::default(), World::default(), 0);
