@@ -190,10 +190,14 @@ def test_a_time_between_two_saves(site):
     """Only a start saves here."""
     node, _ = start(site, "between", {"remote.log.backup.interval.ms": 3_600_000})
     create(node, "orders", partitions=2)
+    empty = now()
     write(node, "orders", "a")
+    unsaved = now()
     node.kill()
     node.start()
     saved(node, "orders")
+    ends = [planned(node, "orders", at)["partitions"][0]["end_offset"] for at in (empty, unsaved)]
+    expect(ends, [0, 1], "the ends before the first save")
     producer = Producer(node.kafka_config() | {"transactional.id": "ledger"})
     producer.init_transactions(TOOL_S)
     transact(producer, "commit", "early")

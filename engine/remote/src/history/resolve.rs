@@ -21,8 +21,10 @@ pub enum Unresolved {
     Needs(Vec<String>),
     /// The history begins only at this time.
     Before(Timestamp),
-    /// Backups were off at that time, or their first copy was incomplete.
+    /// Backups were off at that time.
     NotSaved,
+    /// The history has not begun, since the first copy is incomplete.
+    Filling,
     /// The object with this key is unusable.
     Damaged(String, Malformed),
 }
@@ -33,6 +35,7 @@ impl fmt::Display for Unresolved {
             Unresolved::Needs(keys) => write!(f, "{} of its pages are not read", keys.len()),
             Unresolved::Before(_) => f.write_str("its history begins after that time"),
             Unresolved::NotSaved => f.write_str("it had no backup at that time"),
+            Unresolved::Filling => f.write_str("its first backup is incomplete"),
             Unresolved::Damaged(key, why) => write!(f, "the object {key} has {why}"),
         }
     }
@@ -82,11 +85,11 @@ pub fn resolve(
     time: Timestamp,
     pages: &Pages,
 ) -> Result<Resolved, Unresolved> {
+    if manifest.is_filling() {
+        return Err(Unresolved::Filling);
+    }
     if time < manifest.restorable_from() {
         return Err(Unresolved::Before(manifest.restorable_from()));
-    }
-    if manifest.is_filling() {
-        return Err(Unresolved::NotSaved);
     }
     let reader = Reader { partition, manifest, pages };
     let (mut changes, mut next) = reader.changes_after(time)?;

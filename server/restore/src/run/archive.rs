@@ -82,7 +82,9 @@ impl<'a> Archive<'a> {
         let partition = self.partition;
         let found = self.ask(|manifest, pages| history::resolve(partition, manifest, at, pages));
         Ok(match found.await? {
-            Err(Unresolved::Before(_) | Unresolved::NotSaved) => Ok(RemoteLog::default()),
+            Err(Unresolved::Before(_) | Unresolved::NotSaved | Unresolved::Filling) => {
+                Ok(RemoteLog::default())
+            }
             found => found.map(|one| one.map(|one| one.log).unwrap_or_default()),
         })
     }
@@ -154,9 +156,10 @@ impl<'a> Archive<'a> {
     pub(super) fn other_times(&self) -> String {
         let Some(manifest) = &self.manifest else { return "give another time".to_owned() };
         let (from, ended) = (manifest.restorable_from(), manifest.history.last_change());
-        if !manifest.is_ended() {
-            let began = time(manifest.history.generation.began);
-            return format!("give --as-of a time from {began} on, when its present copy began");
+        if manifest.is_filling() {
+            return "wait until that upload has ended, and give a time after its end".to_owned();
+        } else if !manifest.is_ended() {
+            return format!("give --as-of a time with backups, such as {}", time(ended));
         } else if ended <= from {
             return "turn backups on, since the earlier ones have expired".to_owned();
         }
@@ -169,7 +172,7 @@ impl<'a> Archive<'a> {
         let (bucket, name) = (Bucket(self.cx), format!("{}-{}", self.name, self.partition.index.0));
         let loss = format!("the history of {name}");
         let advice = match why {
-            Unresolved::NotSaved => self.other_times(),
+            Unresolved::NotSaved | Unresolved::Filling => self.other_times(),
             _ => "give another time".to_owned(),
         };
         let cause = match why {
@@ -177,6 +180,7 @@ impl<'a> Archive<'a> {
             Unresolved::Damaged(key, fault) => return bucket.damaged(&key, Some(fault), &loss),
             Unresolved::Before(from) => format!("{loss} begins only at {}", time(from)),
             Unresolved::NotSaved => format!("{name} had no backup at that time"),
+            Unresolved::Filling => format!("the first backup of {name} is still being uploaded"),
         };
         if !self.cx.order.skip_damaged {
             return Err(Error::Refused(format!(

@@ -249,12 +249,32 @@ fn the_history_of_an_older_log_begins_once_its_copy_is_complete() {
     node.own(MemoryStore::default());
     node.run(3_000);
     let early = node.wall();
-    assert_eq!(node.as_of(early), Err(Unresolved::NotSaved));
+    for time in [Timestamp(early.0 - 10_000), early] {
+        assert_eq!(node.as_of(time), Err(Unresolved::Filling));
+    }
     node.run(1_000);
     node.refused = None;
     node.run(SAVE_MS);
     assert!(matches!(node.as_of(early), Err(Unresolved::Before(_))));
     assert_eq!(node.as_of(node.wall()), Ok(Vec::from_iter(0..9)));
+}
+
+#[test]
+fn a_new_log_is_empty_at_a_time_before_its_first_manifest() {
+    for configs in [&[][..], &[ON]] {
+        let mut node = Node::with(keeping(), configs);
+        node.run(SAVE_MS);
+        let idle = node.wall();
+        assert!(node.store.objects.is_empty());
+        node.refused = Some(".log");
+        node.write(9);
+        node.run(SAVE_MS);
+        assert_eq!(node.as_of(idle), Ok(vec![]), "{configs:?}");
+        node.refused = None;
+        node.run(SAVE_MS);
+        node.assert_stored(0..9, configs);
+        assert_eq!(node.as_of(idle), Ok(vec![]), "{configs:?}");
+    }
 }
 
 #[test]
