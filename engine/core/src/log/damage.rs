@@ -70,6 +70,7 @@ impl DamagedRanges {
             (damage.at, damage.from) = (bytes.end, next_offset);
             if damage.at >= damage.end {
                 self.ranges.remove(index);
+                self.is_beyond_repair &= !self.ranges.is_empty();
             }
         }
     }
@@ -121,15 +122,17 @@ impl Log {
         self.segment_of(offset).damage.is_beyond_repair
     }
 
-    /// Notes that for the segment with an offset. It lasts as long as the segment's file.
+    /// Notes that for the segment with an offset. It lasts as long as the file's damage.
     pub(crate) fn note_beyond_repair(&mut self, offset: Offset) {
         let base = self.segment_of(offset).base;
         self.segment_mut(base).expect("it was just found").damage.is_beyond_repair = true;
     }
 
-    /// The error of a read in a damaged range. It is retriable if another replica exists.
-    pub(crate) fn damage_error(&self) -> ReadError {
-        if self.is_replicated() { ReadError::Offline } else { ReadError::Damaged }
+    /// The error of a read in a damaged range at this offset. It is retriable while another replica
+    /// may have the records. A follower has no choice but to wait for a repair or a skip.
+    pub(crate) fn damage_error(&self, offset: Offset, is_replica: bool) -> ReadError {
+        let may_pass = is_replica || !self.is_beyond_repair(offset);
+        if self.is_replicated() && may_pass { ReadError::Offline } else { ReadError::Damaged }
     }
 }
 

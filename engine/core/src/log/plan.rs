@@ -98,7 +98,7 @@ impl Log {
         let segment = self.segment_of(want.offset);
         let damage = segment.damage.iter().rfind(|damage| damage.from <= want.offset);
         if damage.is_some_and(|damage| want.offset < damage.until) {
-            return Err(self.damage_error());
+            return Err(self.damage_error(want.offset, want.isolation == Isolation::LogEnd));
         }
         let Ok(point) = segment.index.find(|points| points.by_offset(want.offset)) else {
             return Ok(Plan::NeedIndex(self.segment_id(segment.base)));

@@ -54,7 +54,9 @@ impl Look {
         }
         if log.next_damage(position) == Some(position) {
             let is_repair = matches!(self.purpose, Purpose::Read(reader) if reader.is_repair());
-            return self.fail(if is_repair { ReadError::Damaged } else { log.damage_error() });
+            let is_replica = matches!(self.purpose, Purpose::Read(reader) if reader.is_replica());
+            let error = log.damage_error(position.segment, is_replica);
+            return self.fail(if is_repair { ReadError::Damaged } else { error });
         }
         let bytes = match storage.bytes_of(self.slot, outcome) {
             Ok(bytes) => bytes,

@@ -62,6 +62,10 @@ impl Reader {
         self.want.offset
     }
 
+    pub(super) fn is_replica(self) -> bool {
+        self.want.isolation == Isolation::LogEnd
+    }
+
     pub(super) fn is_repair(self) -> bool {
         self.admitted.is_some_and(|admitted| admitted.is_repair)
     }
@@ -398,7 +402,7 @@ impl Partitions {
         let Some(read) = self.reads.get(&reader.call) else { return 0 };
         let partition = read.parts[reader.part as usize].partition;
         let is_follower = matches!(read.sender, request::Reader::Follower { .. });
-        let is_consumer = reader.want.isolation != Isolation::LogEnd;
+        let is_consumer = !reader.is_replica();
         let result = match (error, self.slot(partition)) {
             (ReadError::Remote, Some(slot)) if is_consumer => {
                 match self.read_remote(slot, reader.want, cx).transpose() {

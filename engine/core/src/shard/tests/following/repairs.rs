@@ -16,7 +16,7 @@ use crate::io::request::{
     Delete, DeletedRange, Deletion, Fetch, FetchPart, Reader, Reply, Request,
 };
 use crate::io::verify::Verify;
-use crate::log::Isolation;
+use crate::log::{Isolation, ReadError};
 use crate::metadata::Record;
 use crate::metadata::record::{BrokerId, ConfigResource};
 use crate::placement::offline_id;
@@ -137,7 +137,12 @@ impl Pair {
 
     /// The bytes that a `read_committed` consumer gets from offset 0 on.
     fn committed_bytes(&mut self) -> u64 {
-        let Request::Fetch(fetch) = self.world.fetch(self.own[0].index.0, 0, 100) else { panic!() };
+        self.read_committed(0).expect("it is readable")
+    }
+
+    fn read_committed(&mut self, offset: i64) -> Result<u64, ReadError> {
+        let request = self.world.fetch(self.own[0].index.0, offset, 100);
+        let Request::Fetch(fetch) = request else { panic!() };
         let (max_bytes, isolation) = (1 << 20, Isolation::ReadCommitted);
         let parts = [FetchPart { max_bytes, ..fetch.parts[0] }].into();
         let reader = Reader::AnyReplica { rack: None };
@@ -145,7 +150,9 @@ impl Pair {
         self.world.ask(Request::Fetch(fetch));
         (0..20).for_each(|_| self.follow_and_repair());
         match self.world.replies.pop() {
-            Some((_, Reply::Fetch(parts))) => parts[0].as_ref().expect("it is readable").len(),
+            Some((_, Reply::Fetch(parts))) => {
+                parts[0].as_ref().map(|one| one.len()).map_err(|why| *why)
+            }
             other => panic!("{other:?}"),
         }
     }
@@ -223,6 +230,20 @@ fn records_are_dropped_only_on_request_and_if_no_replica_in_sync_may_have_them()
         assert_eq!(marker, (lost == 5).then_some((TransactionEnd::Aborted, ProducerEpoch(3))));
         assert_eq!((header.base_offset.0, header.count()), (lost, u32::from(lost == 5)));
     }
+}
+
+#[test]
+fn clients_retry_at_damage_until_no_replica_is_known_to_have_the_records() {
+    let mut pair = Pair::damaged(ALL, (3, 0), "delete");
+    pair.theirs(0).damaged = vec![3];
+    pair.repair(false);
+    assert_eq!(pair.read_committed(3), Err(ReadError::Offline), "the leader is silent");
+    (0..3).for_each(|_| pair.repair(true));
+    assert_eq!(pair.read_committed(3), Err(ReadError::Damaged));
+    assert!(pair.read_committed(4).is_ok_and(|bytes| bytes > 0));
+    pair.theirs(0).damaged.clear();
+    (0..3).for_each(|_| pair.repair(true));
+    assert!(pair.read_committed(3).is_ok_and(|bytes| bytes > 0), "the repair goes on");
 }
 
 #[test]
