@@ -373,6 +373,7 @@ impl Leader {
         let is_stale = is_backup
             && (!self.agrees()
                 || is_replacing == Some(true)
+                || revision::is_resumed(manifest, v)
                 || self.purge.as_ref().is_some_and(|purge| purge.outdates(manifest, v))
                 || revision::is_outdated(manifest, (is_replacing.is_some(), self.position), v));
         if is_switched || is_stale { self.replace(manifest, v) } else { self.extend(manifest, v) }
@@ -383,8 +384,9 @@ impl Leader {
         if !self.agrees() {
             self.saved = Offset::ZERO;
         }
-        let is_direct = v.policy.tail_ms.is_none()
-            || (manifest.log.objects.is_empty() && revision::is_switched(manifest, v));
+        let has_nothing = manifest.log.objects.is_empty() && !revision::is_resumed(manifest, v);
+        let is_direct =
+            v.policy.tail_ms.is_none() || (has_nothing && revision::is_switched(manifest, v));
         let successor = match self.uploader.as_mut().filter(|uploader| uploader.is_replacement()) {
             _ if is_direct => (RemoteLog::starting_at(v.local_start()), revision::generation(v)),
             _ if v.log().is_behind_epoch_start() => return Ok(()),

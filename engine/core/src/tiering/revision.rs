@@ -29,6 +29,12 @@ pub(super) fn is_switched(manifest: &RemoteManifest, v: &Visit<'_, '_>) -> bool 
         || (has_copy && !v.policy.uploads && !manifest.history.is_old_format)
 }
 
+/// Whether backups are on again, and the history still has their last copy. They count as ended
+/// until a new copy is complete, so that no restore takes a part of that for the last state.
+pub(super) fn is_resumed(manifest: &RemoteManifest, v: &Visit<'_, '_>) -> bool {
+    manifest.is_ended() && !manifest.history.is_empty() && v.policy.tail_ms.is_some()
+}
+
 /// Whether a backup that agrees with its log must be replaced all the same. `position` is a local
 /// boundary at or after the copy's end.
 pub(super) fn is_outdated(
@@ -72,18 +78,22 @@ fn keep_ms(v: &Visit<'_, '_>) -> Option<u64> {
     v.limits().backup_interval_ms.map(|_| v.limits().backup_keep_ms)
 }
 
+fn due_keep_ms(manifest: &RemoteManifest, v: &Visit<'_, '_>) -> Option<u64> {
+    keep_ms(v).filter(|_| !is_resumed(manifest, v))
+}
+
 /// Whether [`adopt`] would change the manifest.
 pub(super) fn needs_adoption(manifest: &RemoteManifest, v: &Visit<'_, '_>) -> bool {
     let (image, history) = (v.cx.placement.image(), &manifest.history);
     match history.is_old_format {
         true => reads_history(image),
-        false => was_lowered(image) || history.keep_ms != keep_ms(v),
+        false => was_lowered(image) || history.keep_ms != due_keep_ms(manifest, v),
     }
 }
 
 /// Gives a manifest the newest format that all nodes read, and this broker's keep time.
 pub(super) fn adopt(manifest: &mut RemoteManifest, v: &Visit<'_, '_>) {
-    let (image, now) = (v.cx.placement.image(), v.time.wall);
+    let (image, now, keep_ms) = (v.cx.placement.image(), v.time.wall, due_keep_ms(manifest, v));
     if manifest.history.is_old_format {
         // That format does not store a keep time.
         let kept_ms = Some(v.limits().sweep_interval_ms);
@@ -94,7 +104,7 @@ pub(super) fn adopt(manifest: &mut RemoteManifest, v: &Visit<'_, '_>) {
     } else if was_lowered(image) {
         manifest.downgrade();
     }
-    manifest.set_keep(keep_ms(v), now);
+    manifest.set_keep(keep_ms, now);
 }
 
 /// Makes `copy` the next generation.
@@ -110,6 +120,9 @@ pub(super) fn replaced(
     let generation = Generation { reach: v.log().watermarks().end().offset, ..generation };
     let mut next = old.clone();
     next.replace((copy, due_purpose(old, v), generation), v.time.wall, least_ms);
+    if is_resumed(old, v) {
+        next.history.keep_ms = keep_ms(v);
+    }
     next
 }
 

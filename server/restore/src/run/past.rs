@@ -96,7 +96,8 @@ impl<'a> Past<'a> {
         let Some(time) = time.filter(is_past) else {
             if manifest.is_ended() {
                 return Err(Error::Refused(format!(
-                    "the backups of {source_name} had been turned off; {}",
+                    "the backups of {source_name} had been turned off, and no later copy is \
+                     complete; {}",
                     archive.other_times()
                 )));
             }

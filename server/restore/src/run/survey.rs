@@ -210,7 +210,13 @@ async fn state(
         None if when.replaces(tiered::is_true(topic.configs.get(tiered::ENABLE))) => empty,
         None => {
             let (name, index) = (&topic.name, partition.index.0);
-            let loss = || format!("all records of {name}-{index}: its leader made no backups");
+            let loss = || {
+                format!(
+                    "all records of {name}-{index}: its backups had been turned off, and no later \
+                     copy is complete; for the earlier copy, {}",
+                    archive.other_times()
+                )
+            };
             cx.report.borrow_mut().lost.extend((is_ended && !when.is_ended).then(loss));
             return Ok(Some(manifest));
         }

@@ -197,6 +197,41 @@ fn the_end_of_backups_retires_a_copy_for_its_own_keep_time() {
 }
 
 #[test]
+fn backups_that_are_on_again_count_as_ended_until_their_new_copy_is_complete() {
+    for configs in [&[][..], &[ON]] {
+        let (old, before) = saved(&[], 9);
+        let mut off = old.succeeded(limits(), &[], 9);
+        off.run(5_000);
+        // A listing may follow each object.
+        let limits = RemoteLimits { incarnation: [4; 16], manifest_interval_ms: 0, ..keeping() };
+        let mut node = Node::without_owner(Some(limits), configs);
+        node.write(21);
+        node.elect(2, LeaderRecovery::Recovered);
+        node.run(off.wall().ms_since(node.wall()).unsigned_abs());
+        node.own(off.store);
+        node.is_hanging = true;
+        let mut during = node.wall();
+        for _ in 0..2_000 {
+            node.run(20);
+            if node.manifest().is_ended() {
+                during = node.wall();
+            } else {
+                assert_eq!(node.uploaded(), Vec::from_iter(0..21), "{configs:?}");
+            }
+            node.run(1);
+            if !node.cluster.world.fx.remote.is_empty() {
+                let request = node.cluster.world.fx.remote.remove(0);
+                node.perform(request);
+            }
+        }
+        assert_eq!(node.as_of(before), Ok(Vec::from_iter(0..9)), "{configs:?}");
+        assert_eq!(node.as_of(during), Err(Unresolved::NotSaved), "{configs:?}");
+        assert_eq!(node.as_of(node.wall()), Ok(Vec::from_iter(0..21)), "{configs:?}");
+        assert_eq!((node.manifest().history.keep_ms, node.puts(".log")), (Some(KEEP_MS), 11));
+    }
+}
+
+#[test]
 fn a_leader_without_backups_keeps_a_tier_and_what_its_history_needs() {
     let (old, before) = saved(&[ON], 13);
     let mut node = old.succeeded(limits(), &[ON], 13);
