@@ -373,7 +373,12 @@ def test_a_restored_cluster_continues_its_backup(site):
     transact(old, "commit", "abort")
     producer.produce("plain", "last")
     expect(producer.flush(30), 0, "the unsent records")
-    folders = [folder(store, old, topic) for topic in ("plain", "table")]
+    busy = Consumer(old.kafka_config() | {"group.id": "busy"})
+    for offset in range(100):
+        busy.commit(offsets=[TopicPartition("plain", 0, offset, "x" * 4000)], asynchronous=False)
+    busy.close()
+    # Of the coordinator's log, only the last position of each group is uploaded again.
+    folders = [folder(store, old, topic) for topic in ("plain", "table", "__consumer_offsets")]
 
     def stored():
         return sum(path.stat().st_size for one in folders for path in one.glob("0/*.log"))
@@ -386,7 +391,7 @@ def test_a_restored_cluster_continues_its_backup(site):
         new.cli(*RESTORE)
         expect({topic: records(new, topic) for topic in TOPICS}, before, "the records")
         transact(new, "abort", "commit")
-        await_saved(new, *TOPICS)
+        await_saved(new, *TOPICS, "__consumer_offsets")
         assert stored() - size < size / 20, f"{size} bytes have become {stored()}"
         old = new
     eventually(lambda: "no damage" in old.attempt(*VERIFY).stdout, True, "a verification")
