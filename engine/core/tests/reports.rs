@@ -92,7 +92,7 @@ fn a_report_is_bounded_and_takes_a_step_for_every_thousand_logs() {
 
 /// Each step counts with its best time in several rounds, since other programs disturb some.
 #[test]
-#[ignore = "for timing"]
+#[ignore = "for timing; scripts/soak reports"]
 fn time_of_a_report() {
     for partitions in [10_000, 100_000] {
         let mut node = Node::new(2, partitions);
