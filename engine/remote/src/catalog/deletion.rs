@@ -1,5 +1,6 @@
 //! Brings one topic's deletion into the store: first the record that keeps its prefix, if there is
-//! to be one, and then its flag. So whoever sees the flag and then no record may remove the prefix.
+//! to be one, and then its flag. So a keeper that sees the flag and then no record may remove the
+//! prefix.
 
 use bytes::Bytes;
 use corelog_base::id::{EffectId, TopicId};

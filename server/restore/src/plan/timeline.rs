@@ -58,7 +58,7 @@ impl Timeline {
     }
 
     /// Whether an earlier copy has had the batches with this end and this latest time. Offsets
-    /// alone do not tell, since a restored cluster's coordinators begin their logs anew.
+    /// alone do not tell, since a restored cluster's coordinators begin with empty logs.
     pub(crate) fn has(&self, end: Offset, time: Timestamp) -> bool {
         end <= self.earlier.0 && time <= self.earlier.1
     }
@@ -106,7 +106,7 @@ mod tests {
         let rows: [(Option<i64>, Copies<'_>, &[i64], bool); 6] = [
             (Some(20), &[&[(1, 10), (2, 20), (3, 21)]], &[10, 20], true),
             (None, &[&[(1, 10), (2, 20)], &[(2, 20), (3, 20), (4, 30)]], &[10, 20, 20, 30], false),
-            // A restore has begun the log anew.
+            // After a restore, the log begins empty.
             (Some(45), &[&[(7, 10), (8, 20)], &[(1, 40), (2, 50)]], &[10, 20, 40], true),
             // One coordinator's clock was ahead.
             (Some(20), &[&[(1, 10), (2, 99), (3, 15)]], &[10, 15], false),
@@ -136,7 +136,7 @@ mod tests {
             (&[&[(0, 10), (5, 20)], &[(6, 30), (9, 40)]], &[]),
             (&[&[(0, 10)], &[(0, 10), (2, 30), (3, 40)]], &[30]),
             (&[&[(0, 10)], &[], &[(2, 30)]], &[30]),
-            // A restore has begun the log anew.
+            // After a restore, the log begins empty.
             (&[&[(0, 10), (1, 20)], &[(0, 30), (1, 40), (2, 50)]], &[30]),
         ];
         for (copies, expected) in rows {
