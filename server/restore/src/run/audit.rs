@@ -1,7 +1,6 @@
 //! Verifies what only the history has: earlier snapshots, retired objects and deleted topics.
 
 use corelog_base::id::{PartitionIndex, TopicId, TopicPartition};
-use corelog_remote::cluster::ClusterObject;
 use corelog_remote::keys;
 use corelog_remote::manifest::{ObjectRef, RemoteLog, RemoteManifest};
 
@@ -9,7 +8,7 @@ use super::archive::Archive;
 use super::bucket::Bucket;
 use super::context::{Context, all};
 use super::objects::{Object, Source};
-use super::{catalog, survey};
+use super::{catalog, listing, survey};
 use crate::error::Result;
 
 /// Damage counts as a loss. What has expired during the check does not.
@@ -91,8 +90,7 @@ async fn has_history(cx: &Context, partition: TopicPartition) -> Result<bool> {
 
 async fn snapshots(cx: &Context) -> Result<()> {
     let kept = async || -> Result<Vec<_>> {
-        let found = Bucket(cx).get(keys::CLUSTER).await?;
-        let cluster = found.and_then(|bytes| ClusterObject::decode(&bytes.ok()?).ok());
+        let cluster = listing::read_cluster(cx).await?;
         Ok(cluster.into_iter().flat_map(|it| it.kept).map(|one| one.snapshot).collect())
     };
     let mut damaged = Vec::new();

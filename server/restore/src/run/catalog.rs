@@ -4,18 +4,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use corelog_base::id::{Timestamp, TopicId};
-use corelog_metadata::metadata::{Image, Topic, snapshot};
+use corelog_metadata::metadata::{Image, Topic};
 use corelog_metadata::tiered::{self, purge};
-use corelog_remote::Malformed;
 use corelog_remote::cluster::{ClusterObject, SnapshotAt, TopicObject};
 use corelog_remote::keys::{self, Key};
 use corelog_remote::past::{DeletedTopic, TopicPast};
-use corelog_remote::store::Operation;
 
 use super::bucket::Bucket;
 use super::context::{Context, all};
+use super::survey;
 use crate::error::{Error, Result};
 use crate::plan;
 pub(super) use crate::plan::known::{Known, choose};
@@ -141,13 +139,7 @@ pub(super) async fn snapshot_at(
 ) -> Result<(Image, SnapshotAt)> {
     let mut chosen = cluster.snapshot_at(time);
     while let Some(found @ SnapshotAt { snapshot: one, .. }) = chosen {
-        let decode = |bytes: Bytes| {
-            one.verify(&bytes)?;
-            snapshot::decode(None, &bytes).map_err(|_| Malformed::Invalid)
-        };
-        let get = Operation::get_whole(keys::snapshot(&one), one.bytes);
-        let loss = "the admin changes that only this snapshot has";
-        if let Some(image) = Bucket(cx).read(get, loss, decode).await? {
+        if let Some(image) = survey::read_snapshot(cx, one).await? {
             return Ok((image, found));
         }
         let earlier = cluster.snapshots().take_while(|other| *other != one).last();
