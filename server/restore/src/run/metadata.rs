@@ -24,7 +24,7 @@ use crate::plan::topics::Planned;
 /// The limits of one command.
 const RECORDS: usize = 1_000;
 const RECORD_BYTES: usize = 256 << 10;
-pub(super) const PARTITIONS: usize = 2_000;
+const PARTITIONS: usize = 2_000;
 
 pub(super) async fn command(cx: &Context, command: TieringCommand) -> Result<()> {
     assert!(!cx.order.dry_run, "a dry run writes nothing");
@@ -98,17 +98,24 @@ pub(super) async fn delete(cx: &Context, topic: &Topic) -> Result<()> {
     cx.retry(attempt).await.inspect(|()| cx.client.forget(&topic.name))
 }
 
-async fn create_one(cx: &Context, topic: &Planned) -> Result<()> {
+/// A topic with ever more of its partitions, one for each command that creates it.
+pub(super) fn stages(
+    topic: &Planned,
+    configs: BTreeMap<String, String>,
+) -> impl Iterator<Item = RestoredTopic> {
     let total = topic.saved.partitions;
-    for first in (0..total).step_by(PARTITIONS) {
-        let restored = RestoredTopic {
-            name: topic.name().into(),
-            id: topic.id,
-            partitions: total.min(first + PARTITIONS as u32),
-            replication_factor: topic.replicas,
-            configs: topic.first_configs().into(),
-            leader_epoch: topic.first_epoch,
-        };
+    (0..total).step_by(PARTITIONS).map(move |first| RestoredTopic {
+        name: topic.name().into(),
+        id: topic.id,
+        partitions: total.min(first + PARTITIONS as u32),
+        replication_factor: topic.replicas,
+        configs: configs.clone().into(),
+        leader_epoch: topic.first_epoch,
+    })
+}
+
+async fn create_one(cx: &Context, topic: &Planned) -> Result<()> {
+    for restored in stages(topic, topic.first_configs()) {
         command(cx, TieringCommand::RestoreTopic(restored)).await?;
     }
     cx.advance(1);

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use corelog_base::id::{Offset, Timestamp, TopicId};
 use corelog_metadata::metadata::Image;
-use corelog_metadata::metadata::tiering::{RestoredTopic, TieringCommand};
+use corelog_metadata::metadata::tiering::TieringCommand;
 use corelog_metadata::settings::cluster::reads_history;
 use corelog_metadata::tiered::grace::{GRACE_MS, Grace};
 use corelog_metadata::tiered::restores::{self, Restore, is_unfinished};
@@ -14,7 +14,7 @@ use corelog_remote::cluster::TopicObject;
 
 use super::context::{Context, all, random};
 use super::load::Load;
-use super::metadata::{self, PARTITIONS, command};
+use super::metadata::{self, command};
 use super::past::{Extent, Past};
 use super::{archive, catalog, origin, positions, retention, survey};
 use crate::error::{Error, Result};
@@ -242,15 +242,7 @@ async fn remove(cx: &Context, id: TopicId) -> Result<()> {
 async fn create(cx: &Context, Plan { origin: from, topic, .. }: &Plan) -> Result<()> {
     cx.step("creating the topic", 0);
     let (total, from) = (topic.saved.partitions, origin::current(cx, from.clone()).to_string());
-    for first in (0..total).step_by(PARTITIONS) {
-        let restored = RestoredTopic {
-            name: topic.name().into(),
-            id: topic.id,
-            partitions: total.min(first + PARTITIONS as u32),
-            replication_factor: topic.replicas,
-            configs: topic::first_configs(topic).into(),
-            leader_epoch: topic.first_epoch,
-        };
+    for restored in metadata::stages(topic, topic::first_configs(topic)) {
         command(cx, TieringCommand::BeginTopic(restored, from.clone())).await?;
     }
     let is_whole = |image: &Image| {
