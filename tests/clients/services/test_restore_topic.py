@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import subprocess
+import tempfile
 import threading
 import time
 
@@ -334,11 +335,14 @@ def delete_orders(node, store):
 @contextlib.contextmanager
 def half_restored(node, hang):
     """The command, which has loaded only the first partition until the block ends."""
-    with hang:
-        command = subprocess.Popen(node.command(*RESTORE, "orders"), stdout=subprocess.DEVNULL)
+    with hang, tempfile.TemporaryFile() as progress:
+        command = subprocess.Popen(node.command(*RESTORE, "orders"), stdout=subprocess.DEVNULL,
+                                   stderr=progress)
         try:
             assert hang.is_reached.wait(TOOL_S), "the restore does not load the second partition"
             eventually(lambda: ranges(node, "orders"), [[0, len(PADDED)], [0, 0]], "the offsets")
+            eventually(lambda: b"loading the records: " in os.pread(progress.fileno(), 1 << 16, 0),
+                       True, "the progress")
             yield command
         except BaseException:
             command.kill()
