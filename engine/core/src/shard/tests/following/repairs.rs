@@ -69,12 +69,16 @@ impl Pair {
     pub(super) fn damaged_with(
         remote: Option<RemoteLimits>,
         own: &[i64],
-        (lost, zeros): (i64, usize),
+        damage: (i64, usize),
         policy: &str,
     ) -> Pair {
-        let mut pair = Pair::unassigned(1, |limits| {
+        let pair = Pair::unassigned(1, |limits| {
             (limits.remote, limits.cleaner.is_enabled) = (remote, false);
         });
+        Pair::damage(pair, own, damage, policy)
+    }
+
+    fn damage(mut pair: Pair, own: &[i64], (lost, zeros): (i64, usize), policy: &str) -> Pair {
         pair.assign(0, 2, &[2, 1], &[2, 1]);
         pair.configure(ConfigResource::Topic, "cleanup.policy", Some(policy));
         for offset in own {
@@ -234,7 +238,8 @@ fn records_are_dropped_only_on_request_and_if_no_replica_in_sync_may_have_them()
 
 #[test]
 fn clients_retry_at_damage_until_no_replica_is_known_to_have_the_records() {
-    let mut pair = Pair::damaged(ALL, (3, 0), "delete");
+    let cold = Pair::unassigned(1, |limits| limits.tail_bytes = 0);
+    let mut pair = Pair::damage(cold, ALL, (3, 0), "delete");
     pair.theirs(0).damaged = vec![3];
     pair.repair(false);
     assert_eq!(pair.read_committed(3), Err(ReadError::Offline), "the leader is silent");

@@ -213,9 +213,10 @@ fn backups_that_are_on_again_count_as_ended_until_their_new_copy_is_complete() {
         let mut during = node.wall();
         for _ in 0..2_000 {
             node.run(20);
-            if node.manifest().is_ended() {
+            if node.puts(".log") <= 5 {
                 during = node.wall();
-            } else {
+            }
+            if !node.manifest().is_ended() {
                 assert_eq!(node.uploaded(), Vec::from_iter(0..21), "{configs:?}");
             }
             node.run(1);
