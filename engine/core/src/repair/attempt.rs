@@ -65,6 +65,7 @@ pub(super) struct Attempt {
     peers: Peers,
     asks_store: bool,
     has_used_store: bool,
+    is_store_silent: bool,
     /// The store has sent sound batches, and the patch has not taken them.
     is_unproven: bool,
     /// Why the replicas have not supplied the offset for which the store is asked.
@@ -98,6 +99,7 @@ impl Attempt {
             slot,
             asks_store: has_store && matches!(recipe, Recipe::Patch(_)),
             has_used_store: false,
+            is_store_silent: false,
             is_unproven: false,
             lack: None,
             rewrite: Some(Rewrite { recipe, output: Output::new(log.config().index_spacing) }),
@@ -118,6 +120,11 @@ impl Attempt {
 
     pub(super) fn is_unproven(&self) -> bool {
         self.is_unproven
+    }
+
+    /// Whether the store and all other replicas have said what they have.
+    pub(super) fn has_heard_all(&self, cx: &Context<'_>) -> bool {
+        !self.is_store_silent && self.peers.have_all_answered(self.sources[0].segment.partition, cx)
     }
 
     /// The effect in flight has ended.
@@ -270,6 +277,7 @@ impl Attempt {
         cx: &mut Context<'_>,
     ) -> Result<Progress, Obstacle> {
         let log = storage.log(self.slot).map_err(|_| Obstacle::Changed)?;
+        self.is_store_silent = matches!(result, Err(Miss::Failed(Stall::Store(..), _)));
         match result {
             Ok(batches) => {
                 self.is_unproven = !batches.is_empty();

@@ -38,6 +38,14 @@ struct Round {
     spent_ms: u64,
     obstacle: Option<Obstacle>,
     is_unproven: bool,
+    has_heard_all: bool,
+}
+
+impl Round {
+    fn new(segment: SegmentId, methods: VecDeque<Method>) -> Round {
+        let (is_unproven, has_heard_all) = (false, false);
+        Round { segment, methods, spent_ms: 0, obstacle: None, is_unproven, has_heard_all }
+    }
 }
 
 /// The end of an attempt that has repaired nothing.
@@ -47,6 +55,8 @@ pub(super) struct Failed {
     pub(super) took_ms: u64,
     /// The store has sent sound batches that are not provably the lost ones.
     pub(super) is_unproven: bool,
+    /// The store and all other replicas have said what they have.
+    pub(super) has_heard_all: bool,
 }
 
 /// The operator's permission to drop records.
@@ -68,6 +78,8 @@ pub(super) struct Case {
     pub(super) unrecorded: Option<RepairNotice>,
     /// The reason why rounds keep failing.
     pub(super) blocked: Option<Obstacle>,
+    /// Whether the store and all other replicas have answered in the last round.
+    pub(super) has_heard_all: bool,
     round: Option<Round>,
     /// The segment of the last round. One that no replica has must not hold up the others.
     last: Option<Offset>,
@@ -84,6 +96,7 @@ impl Case {
             skip: Skip::default(),
             unrecorded: None,
             blocked: None,
+            has_heard_all: false,
             round: None,
             last: None,
             copy_until: Offset::ZERO,
@@ -104,8 +117,7 @@ impl Case {
         let patch = (!peers.is_empty() || has_store || !may_skip).then_some(Method::Patch);
         let copies = peers.iter().filter(|peer| peer.may_be_copied).cloned().map(Method::Copy);
         let methods = patch.into_iter().chain(copies).chain(may_skip.then_some(Method::Skip));
-        let methods = methods.collect();
-        Round { segment, methods, spent_ms: 0, obstacle: None, is_unproven: false }
+        Round::new(segment, methods.collect())
     }
 
     /// Begins the next attempt; `None` until the manifest has its segments as closed.
@@ -158,12 +170,13 @@ impl Case {
     /// An attempt has failed. Returns the milliseconds until the next one, and the outlook if a
     /// round has ended and the repair is blocked.
     pub(super) fn on_failed(&mut self, failure: Failed) -> (u64, Option<Outlook>) {
-        let Failed { obstacle, took_ms, is_unproven } = failure;
+        let Failed { obstacle, took_ms, is_unproven, has_heard_all } = failure;
         let mut round = self.round.take().expect("an attempt belongs to a round");
         round.spent_ms += took_ms;
         round.is_unproven |= is_unproven;
         let mut is_lost = matches!(obstacle, Obstacle::NoCopy(_) | Obstacle::Compacted(_));
         let was_patch = matches!(round.methods.pop_front(), Some(Method::Patch));
+        round.has_heard_all |= was_patch && has_heard_all;
         if !was_patch && matches!(obstacle, Obstacle::Compacted(_)) {
             // The copy would be empty. The next one reaches to the present log end.
             (self.copy_until, is_lost) = (Offset::ZERO, false);
@@ -184,6 +197,7 @@ impl Case {
         self.failures = self.failures.saturating_add(1);
         let has_waited =
             matches!(round.obstacle, Some(Obstacle::Unavailable(..) | Obstacle::Store(_)));
+        self.has_heard_all = round.has_heard_all;
         self.blocked = round.obstacle.filter(|_| self.failures >= PATIENCE);
         let outlook = self.blocked.as_ref().map(|obstacle| match obstacle {
             Obstacle::Undecided | Obstacle::NoCopy(_) | Obstacle::Compacted(_)
@@ -220,11 +234,9 @@ mod tests {
             let mut case = Case::new(partition);
             case.skip.segments.extend(may_skip.then_some(segment));
             for rounds in 1..=PATIENCE {
-                let methods = [Method::Patch].into();
-                let round =
-                    Round { segment, methods, spent_ms: 0, obstacle: None, is_unproven: false };
-                case.round = Some(round);
-                let failure = Failed { obstacle: obstacle.clone(), took_ms: 0, is_unproven };
+                case.round = Some(Round::new(segment, [Method::Patch].into()));
+                let (obstacle, has_heard_all) = (obstacle.clone(), true);
+                let failure = Failed { obstacle, took_ms: 0, is_unproven, has_heard_all };
                 let (_, outlook) = case.on_failed(failure);
                 assert_eq!(outlook, (rounds == PATIENCE).then_some(expected), "{case:?}");
             }

@@ -245,7 +245,8 @@ impl Repairs {
                 self.settle((attempt, cx.now.instant), step, storage, cx);
             }
             Err(obstacle) => {
-                let failure = Failed { obstacle, took_ms: 0, is_unproven: false };
+                let failure =
+                    Failed { obstacle, took_ms: 0, is_unproven: false, has_heard_all: false };
                 self.fail(slot, failure, storage, cx);
             }
         }
@@ -298,8 +299,14 @@ impl Repairs {
             }
             Err(obstacle) => {
                 let (took_ms, is_unproven) = (now.ms_since(since), attempt.is_unproven());
+                let has_heard_all = attempt.has_heard_all(cx);
                 attempt.abandon(storage, cx);
-                self.fail(slot, Failed { obstacle, took_ms, is_unproven }, storage, cx);
+                self.fail(
+                    slot,
+                    Failed { obstacle, took_ms, is_unproven, has_heard_all },
+                    storage,
+                    cx,
+                );
             }
         }
     }
@@ -322,6 +329,7 @@ impl Repairs {
                 cx.notice(Notice::Repair(partition, RepairNotice::Blocked(obstacle.clone())));
             }
             if let Obstacle::NoCopy(offset) | Obstacle::Compacted(offset) = *obstacle
+                && case.has_heard_all
                 && let Ok(log) = storage.log_mut(slot)
             {
                 log.note_beyond_repair(offset);

@@ -79,6 +79,8 @@ pub(super) struct Peers {
     is_probing: bool,
     /// How many have failed at the current offset.
     failed: usize,
+    /// Whether one of those has not said if it has the offset.
+    is_one_silent: bool,
     is_compacted: bool,
     unavailable: Option<Obstacle>,
     /// Those that have given batches.
@@ -170,13 +172,21 @@ impl Peers {
         if peer.is_in_sync || self.skip_committed.is_some() {
             self.unavailable = Some(Obstacle::Unavailable(peer.id, failure));
         }
+        self.is_one_silent = true;
         nothing
+    }
+
+    /// Whether every other replica has said what it has at the current offset, also those that are
+    /// fenced or not in sync.
+    pub(super) fn have_all_answered(&self, partition: TopicPartition, cx: &Context<'_>) -> bool {
+        let replicas = cx.placement.image().partition(partition).map_or(0, |it| it.replicas.len());
+        !self.is_one_silent && self.all.len() + 1 >= replicas
     }
 
     /// The last response was of use.
     pub(super) fn accept(&mut self) {
         (self.failed, self.is_compacted, self.unavailable) = (0, false, None);
-        self.is_probing = false;
+        (self.is_probing, self.is_one_silent) = (false, false);
         if !self.used.contains(&self.all[0].id) {
             self.used.push(self.all[0].id);
         }

@@ -243,6 +243,10 @@ fn clients_retry_at_damage_until_no_replica_is_known_to_have_the_records() {
     pair.theirs(0).damaged = vec![3];
     pair.repair(false);
     assert_eq!(pair.read_committed(3), Err(ReadError::Offline), "the leader is silent");
+    pair.assign(0, 2, &[2, 1, 3], &[2, 1]);
+    (0..3).for_each(|_| pair.repair(true));
+    assert_eq!(pair.read_committed(3), Err(ReadError::Offline), "a third replica is stopped");
+    pair.assign(0, 2, &[2, 1], &[2, 1]);
     (0..3).for_each(|_| pair.repair(true));
     assert_eq!(pair.read_committed(3), Err(ReadError::Damaged));
     assert!(pair.read_committed(4).is_ok_and(|bytes| bytes > 0));
