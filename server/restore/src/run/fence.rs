@@ -3,7 +3,8 @@
 use std::iter::repeat;
 
 use bytes::Bytes;
-use corelog_base::id::{LeaderEpoch, TopicPartition};
+use corelog_base::id::{LeaderEpoch, Timestamp, TopicPartition};
+use corelog_metadata::settings::cluster::reads_history;
 use corelog_remote::cluster::ClusterObject;
 use corelog_remote::keys;
 use corelog_remote::manifest::{Claim, Purpose, RemoteLog, RemoteManifest};
@@ -46,8 +47,11 @@ pub(super) async fn take_manifests(
 async fn take_manifest(source: Source<'_>, topic: &Planned, owner: &str, when: When) -> Result<()> {
     let Source { cx, partition, log, .. } = source;
     let purpose = if topic.is_tiered { Purpose::Tiered } else { Purpose::Backup };
+    let has_history = cx.order.as_of_ms.is_some() || reads_history(&*cx.image().await?);
     let change = |bytes: Option<Bytes>| {
         let key = keys::manifest(partition);
+        // With `skip_damaged`, its manifest may be lost.
+        let was_never_saved = bytes.is_none() && !cx.order.skip_damaged;
         let mut manifest = match bytes.map(|bytes| RemoteManifest::decode(partition, &bytes)) {
             Some(Ok(manifest)) if manifest.owner == owner => return Ok(None),
             Some(Ok(manifest)) => manifest,
@@ -55,7 +59,13 @@ async fn take_manifest(source: Source<'_>, topic: &Planned, owner: &str, when: W
             _ => {
                 let claim = Claim { epoch: LeaderEpoch(0), incarnation: [0; 16] };
                 let (owner, log) = Default::default();
-                RemoteManifest::new(owner, claim, purpose, log)
+                let mut first = RemoteManifest::new(owner, claim, purpose, log);
+                if was_never_saved && has_history && cx.node.has_backups {
+                    // It stays empty at every earlier time, as it was without a manifest.
+                    first.upgrade(Timestamp(0), cx.node.keep_ms);
+                    first.history.keep_ms = Some(cx.node.keep_ms);
+                }
+                first
             }
         };
         let log = if when.replaces(topic.is_tiered) { log } else { &manifest.log.clone() };
