@@ -343,7 +343,9 @@ def test_a_revived_topic_stays_deleted_at_a_time_after_its_deletion(site):
 
     def planned(*flags):
         done = watcher.attempt(*RESTORE, "--dry-run", "-o", "json", *flags)
-        return done.stderr or [one["name"] for one in json.loads(done.stdout)["topics"]]
+        if done.returncode:
+            return done.stderr
+        return [one["name"] for one in json.loads(done.stdout)["topics"]]
 
     create(old, "doomed")
     eventually(lambda: planned("--as-of", now()), ["doomed"], "the snapshot")
