@@ -334,6 +334,33 @@ def test_a_cluster_goes_back_and_forth(site):
     assert "unknown topics" not in node.logged(), "a restore has left a folder behind"
 
 
+def test_a_revived_topic_stays_deleted_at_a_time_after_its_deletion(site):
+    """With such an interval, the snapshot that follows the deletion is seconds late."""
+    own = settings(site, "revived") | {"remote.log.backup.interval.ms": "1h"}
+    old = site.node("as-of-revived", own)
+    eventually(lambda: any((site.directory / "revived").glob("metadata/*")), True, "a snapshot")
+    new, watcher = (start(site, f"revived-{name}", "revived") for name in ("new", "watcher"))
+
+    def planned(*flags):
+        done = watcher.attempt(*RESTORE, "--dry-run", "-o", "json", *flags)
+        if done.returncode:
+            return done.stderr
+        return [one["name"] for one in json.loads(done.stdout)["topics"]]
+
+    create(old, "doomed")
+    eventually(lambda: planned("--as-of", now()), ["doomed"], "the snapshot")
+    before = now()
+    old.cli("topic", "delete", "doomed", "--yes")
+    deleted = ask(old, "topic", "history", "doomed")["topics"][0]["deleted_ms"]
+    old.kill()
+    new.cli(*RESTORE, "--as-of", before)
+    flags = site.directory / "revived" / "deleted"
+    eventually(lambda: any(it.is_file() for it in flags.rglob("*")), False, "the keeper's audit")
+    eventually(planned, ["doomed"], "the last state")
+    expect(planned("--as-of", before), ["doomed"], "the topics before the deletion")
+    expect(planned("--as-of", f"@{deleted}"), [], "the topics after the deletion")
+
+
 def folder_of(store, name):
     return next(path.parent for path in store.glob("*/topic") if name in path.read_bytes())
 
@@ -348,7 +375,12 @@ def test_a_restored_cluster_continues_its_backup(site):
     transact(old, "commit", "abort")
     producer.produce("plain", "last")
     expect(producer.flush(30), 0, "the unsent records")
-    folders = [folder(store, old, topic) for topic in ("plain", "table")]
+    busy = Consumer(old.kafka_config() | {"group.id": "busy"})
+    for offset in range(100):
+        busy.commit(offsets=[TopicPartition("plain", 0, offset, "x" * 4000)], asynchronous=False)
+    busy.close()
+    # Of the coordinator's log, only the last position of each group is uploaded again.
+    folders = [folder(store, old, topic) for topic in ("plain", "table", "__consumer_offsets")]
 
     def stored():
         return sum(path.stat().st_size for one in folders for path in one.glob("0/*.log"))
@@ -361,7 +393,7 @@ def test_a_restored_cluster_continues_its_backup(site):
         new.cli(*RESTORE)
         expect({topic: records(new, topic) for topic in TOPICS}, before, "the records")
         transact(new, "abort", "commit")
-        await_saved(new, *TOPICS)
+        await_saved(new, *TOPICS, "__consumer_offsets")
         assert stored() - size < size / 20, f"{size} bytes have become {stored()}"
         old = new
     eventually(lambda: "no damage" in old.attempt(*VERIFY).stdout, True, "a verification")

@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import subprocess
+import tempfile
 import threading
 import time
 
@@ -191,10 +192,14 @@ def test_a_time_between_two_saves(site):
     """Only a start saves here."""
     node, _ = start(site, "between", {"remote.log.backup.interval.ms": 3_600_000})
     create(node, "orders", partitions=2)
+    empty = now()
     write(node, "orders", "a")
+    unsaved = now()
     node.kill()
     node.start()
     saved(node, "orders")
+    ends = [planned(node, "orders", at)["partitions"][0]["end_offset"] for at in (empty, unsaved)]
+    expect(ends, [0, 1], "the ends before the first save")
     producer = Producer(node.kafka_config() | {"transactional.id": "ledger"})
     producer.init_transactions(TOOL_S)
     transact(producer, "commit", "early")
@@ -331,11 +336,14 @@ def delete_orders(node, store):
 @contextlib.contextmanager
 def half_restored(node, hang):
     """The command, which has loaded only the first partition until the block ends."""
-    with hang:
-        command = subprocess.Popen(node.command(*RESTORE, "orders"), stdout=subprocess.DEVNULL)
+    with hang, tempfile.TemporaryFile() as progress:
+        command = subprocess.Popen(node.command(*RESTORE, "orders"), stdout=subprocess.DEVNULL,
+                                   stderr=progress)
         try:
             assert hang.is_reached.wait(TOOL_S), "the restore does not load the second partition"
             eventually(lambda: ranges(node, "orders"), [[0, len(PADDED)], [0, 0]], "the offsets")
+            eventually(lambda: b"loading the records: " in os.pread(progress.fileno(), 1 << 16, 0),
+                       True, "the progress")
             yield command
         except BaseException:
             command.kill()
