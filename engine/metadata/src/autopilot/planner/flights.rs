@@ -218,7 +218,11 @@ impl Flights {
         let seen = self.rests.iter().filter(|(_, (at, is_ours))| {
             (of_replicas || !is_ours) && round.age(*at) < rest_after(*is_ours)
         });
-        recorded.map(|(id, _)| id).chain(seen.map(|(id, _)| *id)).collect()
+        let mut all = Vec::from_iter(recorded.map(|(id, _)| id).chain(seen.map(|(id, _)| *id)));
+        // A finished reassignment is both recorded and seen.
+        all.sort_unstable();
+        all.dedup();
+        all
     }
 
     /// Whether an operator's move is in progress, or has ended within so many rounds.
