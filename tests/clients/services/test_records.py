@@ -1,7 +1,6 @@
 """Pages, truncation, CSV and lenient decoding of `corelog consume`, and `produce --json`."""
 
 import base64
-import contextlib
 import csv
 import functools
 import io
@@ -251,10 +250,14 @@ def test_the_console_outlives_batches_that_expand_hugely(site):
     console = Console.of(node)
     console.values("topic", "list")
     child, flags = node.child(), ("--max-field-bytes=9", "--to=1", "--filter=value.15000001=1")
-    with contextlib.ExitStack() as stack:
-        streams = [stack.enter_context(console.stream("consume", topic, *flags)) for _ in range(3)]
-        for lines in streams:
-            line = next(line for line in lines if "value" in line or "exit" in line)
+
+    def first_line(_):
+        with console.stream("consume", topic, *flags) as lines:
+            return next(line for line in lines if "value" in line or "exit" in line)
+
+    # Each has its own reader, since any may get the first turn, and an unread one is refused.
+    with ThreadPoolExecutor(3) as pool:
+        for line in pool.map(first_line, range(3)):
             # On a busy machine the last one may not get its turn in time.
             assert "value" in line or "another large batch" in line["error"], line
     error = console.failure("consume", topic, "--from=1")
