@@ -242,7 +242,7 @@ pub fn run(commit: Option<&'static str>) -> ExitCode {
 /// Runs a command, at a terminal or for the console.
 fn execute(command: Command) -> Result<ExitCode, Failure> {
     let done = match command {
-        Command::Start(arguments) => return Ok(start::run(arguments)),
+        Command::Start(arguments) => return Ok(start::run(arguments, doctor::of_running_node)),
         Command::Format(arguments) => return format_storage::run(arguments),
         Command::RandomUuid(arguments) => format_storage::random_uuid(&arguments),
         Command::Doctor(arguments) => return doctor::run(&arguments),

@@ -14,7 +14,7 @@ use corelog_config::load::{
 };
 use corelog_config::problem::Rejected;
 use corelog_config::security;
-use corelog_daemon::{DevSecurity, MISCONFIGURED, start_dev_cluster};
+use corelog_daemon::{DevSecurity, Doctor, MISCONFIGURED, start_dev_cluster};
 
 /// Variables of the client commands, which are no settings.
 const CLIENT_VARIABLES: [&str; 5] = [
@@ -64,14 +64,15 @@ pub(super) struct StartArguments {
     set: Vec<String>,
 }
 
-pub(super) fn run(arguments: StartArguments) -> ExitCode {
+/// `doctor` makes the node's report about its host.
+pub(super) fn run(arguments: StartArguments, doctor: Doctor) -> ExitCode {
     if arguments.stop_with_parent {
         corelog_daemon::stop_with_parent();
     }
-    start(arguments).unwrap_or_else(|rejected| refuse(&rejected))
+    start(arguments, doctor).unwrap_or_else(|rejected| refuse(&rejected))
 }
 
-fn start(arguments: StartArguments) -> Result<ExitCode, Rejected> {
+fn start(arguments: StartArguments, doctor: Doctor) -> Result<ExitCode, Rejected> {
     let (nodes, secure) = (arguments.nodes, arguments.secure);
     let mut sources = sources(arguments)?;
     let mut loaded = match load_resolved(|| load(&sources), refuse, for_start) {
@@ -90,7 +91,7 @@ fn start(arguments: StartArguments) -> Result<ExitCode, Rejected> {
         }
     };
     Ok(match nodes {
-        None => corelog_daemon::start(loaded, dev, crate::doctor::of_running_node),
+        None => corelog_daemon::start(loaded, dev, doctor),
         Some(nodes) => start_dev_cluster(&sources, &loaded, nodes, dev),
     })
 }
