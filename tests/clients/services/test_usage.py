@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import pathlib
+import signal
 import time
 
 import pytest
@@ -170,6 +171,10 @@ def test_every_broker_that_had_a_replica_must_report(site):
     assert found["lone-2"][0] and found["copied"][0], found
     expect(found["copied"][1], None, "the last read of a topic that followers fetch")
 
+    nodes[2].broker.send(signal.SIGSTOP)
+    stalled = ask(node, "topic", "list")
+    assert "broker 3" in stalled["gaps"][0] and len(stalled["topics"]) >= 5, stalled
+    assert "broker 3" in unused(node)[1]["lone-2"]
     nodes[2].kill()
     listing = ask(node, "topic", "list", "--unused", "1s")
     found = {row["name"] for row in listing["topics"]} - {"copied"}

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::unused::{self, Undecided};
-use super::usage::{self, Uses, Verdict};
+use super::usage::{self, Patience, Uses, Verdict};
 use crate::bulk::Gaps;
 use crate::client::{ClientArguments, Cluster, Topic, connect};
 use crate::failure::Failure;
@@ -66,7 +66,8 @@ impl Chosen {
         client: &ClientArguments,
     ) -> Result<Chosen, Failure> {
         let (mut topics, mut gaps) = (cluster.topics()?, Gaps::default());
-        let mut uses = Uses::ask(cluster, &topics, &[]);
+        let patience = if unused.is_some() { Patience::LONG } else { Patience::BRIEF };
+        let mut uses = Uses::ask(cluster, &topics, &[], patience);
         uses.add_gaps(&mut gaps);
         let undecided = unused.map(|it| unused::select(&mut topics, &mut uses, it)).transpose()?;
         unused::warn(undecided.as_deref().unwrap_or_default(), client.output);

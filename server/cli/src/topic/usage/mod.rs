@@ -3,6 +3,7 @@
 mod verdict;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
 use corelog_wire::messages::usage::{TopicUsage, UsageQuery};
@@ -19,6 +20,21 @@ pub(super) use verdict::{Doubt, Verdict};
 pub(super) const HEAD: [&str; 2] = ["last write", "last read"];
 
 const TOPICS_PER_REQUEST: usize = 2_000;
+
+/// How long a broker may take to accept a login, and to answer each request.
+#[derive(Clone, Copy)]
+pub(super) struct Patience {
+    login: Duration,
+    answer: Duration,
+}
+
+impl Patience {
+    /// Where the use is only shown beside other things, which a stalled broker must not hold up.
+    pub(super) const BRIEF: Patience =
+        Patience { login: Duration::from_millis(1_500), answer: Duration::from_millis(1_500) };
+    /// Where the use is the question.
+    pub(super) const LONG: Patience = Patience { login: QUICK, answer: BULK };
+}
 
 const NO_RECORD: &str = "it is Apache Kafka or an older Corelog";
 
@@ -41,10 +57,15 @@ pub(super) struct Uses {
 
 impl Uses {
     /// Asks the brokers that the last metadata have named, apart from the `silent` ones.
-    pub(super) fn ask(cluster: &Cluster, topics: &[Topic], silent: &[i32]) -> Uses {
+    pub(super) fn ask(
+        cluster: &Cluster,
+        topics: &[Topic],
+        silent: &[i32],
+        patience: Patience,
+    ) -> Uses {
         let asked = cluster.addresses().iter().filter(|(id, _)| !silent.contains(id));
         let asked = Vec::from_iter(asked.filter(|_| !topics.is_empty()));
-        let answers = in_parallel(&asked, |(_, address)| report(address, topics));
+        let answers = in_parallel(&asked, |(_, address)| report(address, topics, patience));
         let is_recorded = is_recorded(&answers);
         let (mut reports, mut reasons) = (BTreeMap::new(), BTreeMap::new());
         for ((&id, _), answer) in asked.into_iter().zip(answers) {
@@ -90,9 +111,9 @@ fn verdict(topic: &Topic, reports: &BTreeMap<i32, Report>) -> Verdict {
 }
 
 /// `None` from a broker that does not know the query.
-fn report(address: &str, topics: &[Topic]) -> Result<Option<Report>, Failure> {
-    let mut broker = open_within(address, QUICK)?;
-    broker.set_timeout(BULK)?;
+fn report(address: &str, topics: &[Topic], patience: Patience) -> Result<Option<Report>, Failure> {
+    let mut broker = open_within(address, patience.login)?;
+    broker.set_timeout(patience.answer)?;
     let mut all = Report::default();
     for some in topics.chunks(TOPICS_PER_REQUEST) {
         let usage = Some(UsageQuery { topics: some.iter().map(|topic| topic.id).collect() });
