@@ -197,7 +197,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 fn without_logins(text: &[u8]) -> Vec<u8> {
-    redact::urls(&String::from_utf8_lossy(text)).into_owned().into()
+    redact::file(&String::from_utf8_lossy(text)).into()
 }
 
 /// The connection to a node. An address that fails is given up for the next one.

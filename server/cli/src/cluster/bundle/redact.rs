@@ -7,6 +7,8 @@ use std::sync::LazyLock;
 use corelog_config::security::{is_secret, without_stray_secret};
 use corelog_wire::messages::describe_configs::DescribeConfigsResourceResult;
 use regex::{Captures, Regex};
+use serde::de::IgnoredAny;
+use serde_json::Value;
 
 const HIDDEN: &str = "[hidden]";
 
@@ -31,11 +33,33 @@ pub(super) fn setting(entry: &DescribeConfigsResourceResult) -> Option<String> {
     })
 }
 
-/// A text whose URLs have neither a login nor a query.
-pub(super) fn urls(text: &str) -> Cow<'_, str> {
-    static URL: LazyLock<Regex> =
-        LazyLock::new(|| Regex::new(r#"://([^ \n"\\]+)"#).expect("an expression"));
-    URL.replace_all(text, |found: &Captures<'_>| format!("://{}", address(&found[1])))
+/// A file whose URLs have neither a login nor a query. JSON stays JSON, also as a line of a log.
+pub(super) fn file(text: &str) -> String {
+    let line = |line| in_json(line).unwrap_or_else(|| urls(line));
+    in_json(text).map_or_else(|| text.split_inclusive('\n').map(line).collect(), Cow::into_owned)
+}
+
+/// Treats each string by itself; `None` if the text is not JSON.
+fn in_json(text: &str) -> Option<Cow<'_, str>> {
+    static STRING: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new(r#""(?:[^"\\]|\\.)*""#).expect("an expression"));
+    serde_json::from_str::<IgnoredAny>(text).ok()?;
+    Some(STRING.replace_all(text, |found: &Captures<'_>| {
+        match serde_json::from_str::<String>(&found[0]) {
+            Ok(string) if !string.contains("://") => found[0].to_owned(),
+            Ok(string) => Value::from(urls(&string).into_owned()).to_string(),
+            Err(_) => Value::from(HIDDEN).to_string(),
+        }
+    }))
+}
+
+/// A message whose URLs have neither a login nor a query. A password may contain any character, so
+/// a login ends only at the message's last `@`.
+pub(super) fn urls(message: &str) -> Cow<'_, str> {
+    static URL: LazyLock<Regex> = LazyLock::new(|| {
+        Regex::new(r#"(?s)://((?:.*@)?(?:[^ \n]*[^ \n"])?)"#).expect("an expression")
+    });
+    URL.replace_all(message, |found: &Captures<'_>| format!("://{}", address(&found[1])))
 }
 
 /// What follows a scheme. People leave `/`, `?` and `@` in passwords unescaped, so this hides all
@@ -89,11 +113,17 @@ mod tests {
     #[test]
     fn the_urls_in_a_text_lose_their_logins_and_queries() {
         for (text, expected) in [
-            ("at http://h:1/p, a@b?\n", "at http://h:1/p, a@b?\n"),
+            ("a@b at http://h:1/p, c?\nd@e\n", "a@b at http://h:1/p, c?\nd@e\n"),
+            ("at http://u:s s@h failed", "at http://[hidden]@h failed"),
+            ("at http://u:1 s://s@h", "at http://[hidden]@h"),
+            (r#"at "http://u:s"s\s's@h" b"#, r#"at "http://[hidden]@h" b"#),
+            (r#"at "http://h?k=s"s" b"#, r#"at "http://h?[hidden]" b"#),
+            (r#"["a://u:s\" \ns@h", "b://h", "c@d"]"#, r#"["a://[hidden]@h", "b://h", "c@d"]"#),
+            ("[\"a://h\",\"b@c\"]\n[\"a://s s@h\"]", "[\"a://h\",\"b@c\"]\n[\"a://[hidden]@h\"]"),
             ("a s3://k:s@b/p b\nc://h?s\nd", "a s3://[hidden]@b/p b\nc://h?[hidden]\nd"),
             (r#"{"why":"at \"http://h?s\""}"#, r#"{"why":"at \"http://h?[hidden]\""}"#),
         ] {
-            assert_eq!(urls(text), expected);
+            assert_eq!(file(text), expected);
         }
     }
 }
