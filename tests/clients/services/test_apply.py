@@ -225,6 +225,22 @@ def test_rights(site):
     expect(topics(node), ["new", "shop.old", "shop.orders"], "the topics, with the hidden one")
 
 
+def test_no_run_stops_halfway_for_lack_of_a_right(site):
+    node = site.node("halfway", is_secured=True)
+    own = acl("alice", ["alter", "create"], "cluster = true")
+    own += acl("alice", ["describe", "describe-configs", "alter-configs"], 'topic = "*"')
+    apply(node, TOPICS + own)
+    other = '[[topic]]\nname = "shop.new"\n# end'
+    denial = apply(node, other, "--prune", "--kind=topics", user="alice", code=REFUSED).stderr
+    assert "without the right DELETE" in denial, denial
+    expect(topics(node), ["shop.old", "shop.orders"], "the topics after the refusal")
+
+    frozen = acl("alice", ["alter-configs"], 'topic = "shop.orders"\ndeny = true')
+    frozen += TOPICS.replace('"3d"', '"4d"')
+    apply(node, frozen, user="alice")
+    expect(apply(node, frozen, "--dry-run").stdout, MATCHES, "a file that denies its own changes")
+
+
 def test_a_killed_run_and_a_lagging_broker(site, tmp_path):
     nodes, file = site.cluster, tmp_path / "cluster.toml"
     names = [f"t{number:03}" for number in range(5)]

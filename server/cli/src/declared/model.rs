@@ -179,4 +179,6 @@ pub(super) struct Actual {
     pub(super) gaps: BTreeMap<Kind, Gap>,
     /// Whether the user is known to lack ALTER on the cluster.
     pub(super) is_alter_denied: bool,
+    /// Whether it is known to lack ALL on the cluster, which permits deleting any topic.
+    pub(super) is_all_denied: bool,
 }

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_client::shell;
+use corelog_config::keeping;
+use corelog_core::acl::Permission;
 use corelog_core::metadata::protection::PROTECTION;
 use corelog_core::mirror;
 
@@ -72,6 +74,7 @@ pub(super) fn plan(wanted: &Wanted, actual: &Actual, pruning: Option<Pruning<'_>
         }
     }
     plan.steps.sort_by_key(Step::phase);
+    plan.check_defaults();
     plan.check_acls(actual);
     plan
 }
@@ -187,7 +190,7 @@ impl Plan {
                 self.note(MIRRORED, id);
             } else if found.topic.is_some() && is_protected(found) {
                 self.note(PROTECTED, id);
-            } else if layout.is_deletion_denied && actual.is_alter_denied {
+            } else if layout.is_deletion_denied && actual.is_all_denied {
                 self.fail(None, format!("{id} cannot be pruned without the right DELETE on it"));
             } else if !changes.is_empty() || matches!(id, Id::Topic(_) | Id::Acl(_)) {
                 let deletion = Action::Delete { topic_id: layout.id };
@@ -238,13 +241,39 @@ impl Plan {
         self.problems.extend(problems);
     }
 
+    /// A topic's configs and the brokers' defaults cannot change at the same moment.
+    fn check_defaults(&mut self) {
+        let of_brokers = self.steps.iter().filter(|step| step.id == Id::Brokers);
+        let mut changes = of_brokers.flat_map(|step| &step.changes);
+        let Some(changed) = changes.find(|it| keeping::is_default(&it.name)) else { return };
+        for Step { id, line, .. } in self.steps.iter().filter(|step| step.has_no_safe_order()) {
+            let why = format!(
+                "{id} could lose records between its change and that of `{}` of all brokers; make \
+                 them in two runs, of which the first has --skip brokers or --skip topics",
+                changed.name
+            );
+            self.problems.push(Problem::new(*line, why));
+        }
+    }
+
     /// No request only validates a change of ACLs.
     fn check_acls(&mut self, actual: &Actual) {
         let first = self.steps.iter().find(|step| step.id.kind() == Kind::Acls);
         if let Some(line) = first.map(|step| step.line).filter(|_| actual.is_alter_denied) {
             self.fail(line, "ACLs cannot be changed without the right ALTER on the cluster".into());
         }
-        let last = self.steps.iter().filter(|step| step.phase() == Phase::RevokeAlter);
+        let is_removal = |step: &&Step| step.phase() == Phase::RemoveOnCluster;
+        let denies = |step: &&Step| !step.removes() && step.decides_alter(Permission::Deny);
+        if let Some(denial) = self.steps.iter().find(denies)
+            && let Some(Step { id, .. }) = self.steps.iter().find(is_removal)
+        {
+            let why = format!(
+                "this ACL may deny you the right to remove {id}; make these changes in two runs"
+            );
+            self.problems.push(Problem::new(denial.line, why));
+        }
+        let last = self.steps.iter().filter(is_removal);
+        let last = last.filter(|step| step.decides_alter(Permission::Allow));
         for id in Vec::from_iter(last.map(|step| step.id.to_string())) {
             self.note(LOCKOUT, id);
         }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_client::ClientError;
 use corelog_client::failure::refusal;
-use corelog_core::acl::Operation;
+use corelog_core::acl::{Operation, ResourceType};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::describe_cluster::DescribeClusterRequest;
 use corelog_wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
@@ -78,6 +78,9 @@ pub(super) fn read(broker: &mut Connection, interest: &Interest<'_>) -> Result<A
     if broker.version::<DescribeClusterRequest>().is_ok() {
         let operations = broker.call(&request)?.cluster_authorized_operations;
         actual.is_alter_denied = is_denied(operations, Operation::Alter);
+        // Brokers do not report DELETE on the cluster, which comes with ALL.
+        let mut reported = ResourceType::Cluster.operations().iter();
+        actual.is_all_denied = reported.any(|one| is_denied(operations, *one));
     }
     Ok(actual)
 }

@@ -1,7 +1,7 @@
 //! One change of a cluster, and its place in the order of all changes.
 
 use corelog_config::keeping;
-use corelog_core::acl::{Acl, Operation, Permission, ResourceType, WILDCARD_PRINCIPAL};
+use corelog_core::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
 use corelog_wire::uuid::Uuid;
 
 use super::model::Id;
@@ -42,32 +42,30 @@ pub(super) struct Change {
     pub(super) line: Option<usize>,
 }
 
-/// The order of the steps. Wherever a run is interrupted, the caller has the rights to repeat it,
-/// and no ALLOW is in force without the DENY that limits it.
+/// The order of the steps. The brokers have checked them with the present ACLs, and any new ACL may
+/// cost the caller a right: with `allow.everyone.if.no.acl.found`, even an ALLOW for somebody else.
+/// So ACLs come last, and no ALLOW is in force without the DENY that limits it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Phase {
-    /// With `allow.everyone.if.no.acl.found`, the cluster's first ACL excludes everybody else.
-    GrantAlter,
-    Deny,
-    Grant,
     CreateTopics,
     GrowTopics,
+    /// They were checked against the brokers' present bounds.
+    GroupConfigs,
     /// A topic gets its own retention before the default is lowered.
     SetTopicConfigs,
     BrokerConfigs,
     /// It follows the default only after that is raised.
     UnsetTopicConfigs,
-    GroupConfigs,
     Quotas,
     DeleteTopics,
-    /// From here on the caller may lose rights.
+    Deny,
+    Grant,
     Revoke,
-    /// A DENY for `User:*`, which cannot prevent the changes of ACLs after it.
-    DenyEverybody,
     RemoveDeny,
-    /// A DENY on the cluster, which may prevent them.
-    DenyCaller,
-    RevokeAlter,
+    /// Only ACLs on the cluster decide who may change ACLs. Each of these two phases is one
+    /// request, which is authorized as a whole.
+    AddOnCluster,
+    RemoveOnCluster,
 }
 
 impl Step {
@@ -88,10 +86,41 @@ impl Step {
     /// Whether a topic's change must follow that of the brokers' defaults. One that sets a
     /// retention must not, unless it also unsets one.
     fn awaits_defaults(&self) -> bool {
-        let has_retention = |is_set: bool| {
-            self.changes.iter().any(|it| it.new.is_some() == is_set && keeping::decides(&it.name))
+        self.has_retention(false) || self.removes() && !self.has_retention(true)
+    }
+
+    /// Whether it sets, or else unsets, a config that decides which records are kept.
+    fn has_retention(&self, is_set: bool) -> bool {
+        self.changes.iter().any(|it| it.new.is_some() == is_set && keeping::decides(&it.name))
+    }
+
+    /// Whether a topic may lose records both if this precedes a change of the default retention,
+    /// and if it follows one. The policy decides which of the defaults count.
+    pub(super) fn has_no_safe_order(&self) -> bool {
+        let has_policy = self.changes.iter().any(|it| it.name == "cleanup.policy");
+        matches!((&self.id, self.action), (Id::Topic(_), Action::Alter))
+            && self.has_retention(true)
+            && (has_policy || self.has_retention(false))
+    }
+
+    /// Whether it adds or removes an ACL with this permission for ALTER on the cluster.
+    pub(super) fn decides_alter(&self, permission: Permission) -> bool {
+        matches!(&self.id, Id::Acl(acl) if acl.resource_type == ResourceType::Cluster
+            && acl.permission == permission
+            && acl.covers(Operation::Alter))
+    }
+
+    /// Whether it lets somebody describe this topic.
+    pub(super) fn reveals(&self, topic: &str) -> bool {
+        let Id::Acl(acl) = &self.id else { return false };
+        let is_named = match acl.pattern_type {
+            PatternType::Literal => acl.resource_name == topic || acl.resource_name == WILDCARD,
+            PatternType::Prefixed => topic.starts_with(&acl.resource_name),
         };
-        has_retention(false) || self.removes() && !has_retention(true)
+        is_named
+            && self.phase() == Phase::Grant
+            && acl.resource_type == ResourceType::Topic
+            && acl.covers(Operation::Describe)
     }
 
     /// Whether it deletes or unsets something, as only `--prune` does.
@@ -102,18 +131,12 @@ impl Step {
 }
 
 fn acl_phase(acl: &Acl, is_removal: bool) -> Phase {
-    let is_on_cluster = acl.resource_type == ResourceType::Cluster;
-    let alters_cluster = is_on_cluster && acl.covers(Operation::Alter);
-    let hits_caller = acl.principal == WILDCARD_PRINCIPAL
-        && !matches!(acl.operation, Operation::Read | Operation::Write);
-    match (acl.permission, is_removal) {
-        (Permission::Allow, false) if alters_cluster => Phase::GrantAlter,
-        (Permission::Allow, false) => Phase::Grant,
-        (Permission::Allow, true) if alters_cluster => Phase::RevokeAlter,
-        (Permission::Allow, true) => Phase::Revoke,
-        (Permission::Deny, false) if is_on_cluster => Phase::DenyCaller,
-        (Permission::Deny, false) if hits_caller => Phase::DenyEverybody,
-        (Permission::Deny, false) => Phase::Deny,
-        (Permission::Deny, true) => Phase::RemoveDeny,
+    match (acl.resource_type, acl.permission, is_removal) {
+        (ResourceType::Cluster, _, false) => Phase::AddOnCluster,
+        (ResourceType::Cluster, _, true) => Phase::RemoveOnCluster,
+        (_, Permission::Deny, false) => Phase::Deny,
+        (_, Permission::Allow, false) => Phase::Grant,
+        (_, Permission::Allow, true) => Phase::Revoke,
+        (_, Permission::Deny, true) => Phase::RemoveDeny,
     }
 }

@@ -8,7 +8,7 @@ use corelog_wire::error_code::ErrorCode;
 use super::agreement::Waiting;
 use super::model::{Id, Problem};
 use super::requests::{Answer, send};
-use super::step::{Action, Step};
+use super::step::{Action, Phase, Step};
 use crate::client::Cluster;
 use crate::cluster::configs::RESOURCES_PER_REQUEST;
 use crate::failure::Failure;
@@ -49,7 +49,7 @@ pub(super) fn batches(steps: &[Step]) -> Vec<Vec<&Step>> {
         sum += records(step);
         let fits = |batch: &&mut Vec<&Step>| {
             batch[0].phase() == step.phase()
-                && batch.len() < RESOURCES_PER_REQUEST
+                && (batch.len() < RESOURCES_PER_REQUEST || step.phase() >= Phase::AddOnCluster)
                 && sum <= RECORDS
         };
         match batches.last_mut().filter(fits) {
@@ -114,14 +114,19 @@ fn blamed(step: &Step, message: &str) -> Option<usize> {
 
 /// Has the brokers validate all steps. A broker names only the first wrong config of a resource, so
 /// such a step is checked again without that config.
-pub(super) fn check(cluster: &mut Cluster, steps: &[Step]) -> Result<Verdict, Failure> {
-    let (mut verdict, mut steps) = (Verdict::default(), steps.to_vec());
+pub(super) fn check(cluster: &mut Cluster, all: &[Step]) -> Result<Verdict, Failure> {
+    let (mut verdict, mut steps) = (Verdict::default(), all.to_vec());
     while !steps.is_empty() {
         let mut again = Vec::new();
         for batch in batches(&steps) {
             progress::set(format_args!("checking {}", batch[0].id));
             for (step, (code, message)) in submit(cluster, batch, true)? {
                 verdict.is_outdated |= shows_later_state(step, code);
+                // A run that was killed has created it, but not the ACL that shows it to the user.
+                let name = step.id.name();
+                if code == ErrorCode::TopicAlreadyExists && all.iter().any(|it| it.reveals(name)) {
+                    continue;
+                }
                 let (mut rest, mut line) = (step.clone(), step.line);
                 if let Some(at) = message.as_ref().and_then(|text| blamed(step, text)) {
                     line = rest.changes.remove(at).line.or(line);

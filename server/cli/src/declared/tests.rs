@@ -201,7 +201,7 @@ fn a_doubtful_file_prunes_nothing() {
 }
 
 #[test]
-fn rights_are_granted_first_and_revoked_last() {
+fn acls_change_last_and_those_on_the_cluster_after_the_others() {
     let old = acl("old", "alter", "cluster=true") + &acl("old", "read", "topic='t';deny=true");
     let cluster = actual(&format!("{old}{}[[topic]];name='old'", acl("old", "all", "topic='t'")));
     let file = [
@@ -211,12 +211,44 @@ fn rights_are_granted_first_and_revoked_last() {
         acl("new", "all", "cluster=true"),
     ];
     let plan = pruned(&(file.concat() + "[[topic]];name='t';# end"), &cluster, &Scope::default());
-    let expected = "+ ACL: allow `User:new` all on the cluster + ACL: deny `User:eve` all on topic \
-                    `t` + ACL: allow `User:new` delete on topic `t` + topic `t` - topic `old` - \
-                    ACL: allow `User:old` all on topic `t` + ACL: deny `User:*` all on topic \
-                    `u` - ACL: deny `User:old` read on topic `t` - ACL: allow `User:old` alter on \
-                    the cluster note: removed last";
+    let expected = "+ topic `t` - topic `old` + ACL: deny `User:eve` all on topic `t` + ACL: deny \
+                    `User:*` all on topic `u` + ACL: allow `User:new` delete on topic `t` - ACL: \
+                    allow `User:old` all on topic `t` - ACL: deny `User:old` read on topic `t` + \
+                    ACL: allow `User:new` all on the cluster - ACL: allow `User:old` alter on the \
+                    cluster note: removed last";
     assert!(words(&plan).starts_with(expected), "{}", words(&plan));
+}
+
+#[test]
+fn a_run_that_could_stop_halfway_is_refused() {
+    let mut cluster = actual(&format!("{}[[topic]];name='old'", acl("a", "all", "cluster=true")));
+    let file = acl("eve", "alter", "cluster=true;deny=true") + "[[topic]];name='t';# end";
+    let found = words(&pruned(&file, &cluster, &scope(&[Kind::Acls], &[])));
+    assert!(found.starts_with("1: this ACL may deny you the right to remove"), "{found}");
+
+    let layout = Layout { is_deletion_denied: true, ..Layout::default() };
+    let old = Found { topic: Some(layout), ..Found::default() };
+    cluster.found.insert(Id::Topic("old".to_owned()), old);
+    for (is_all_denied, expected) in [(true, "0: topic `old` cannot be"), (false, "+ topic `t`")] {
+        cluster.is_all_denied = is_all_denied;
+        let found = words(&pruned(&file, &cluster, &scope(&[Kind::Topics], &[])));
+        assert!(found.starts_with(expected), "{found}");
+    }
+}
+
+#[test]
+fn a_retention_without_a_safe_order_is_refused() {
+    let topic = "[[topic]];name='t';[topic.configs]";
+    for (default, old, new, problems) in [
+        ("log.retention.ms='1d'", "retention.bytes=9", "retention.ms='30d'", 1),
+        ("log.retention.ms='30d'", "cleanup.policy='compact'", "cleanup.policy='delete'", 1),
+        ("log.retention.ms='1d'", "retention.ms='9d'", "retention.ms='30d'", 0),
+        ("log.segment.bytes='1GiB'", "retention.bytes=9", "retention.ms='30d'", 0),
+    ] {
+        let file = format!("[brokers.configs];{default};{topic};{new};# end");
+        let plan = pruned(&file, &actual(&format!("{topic};{old}")), &Scope::default());
+        assert_eq!(plan.problems.len(), problems, "{file}");
+    }
 }
 
 #[test]
@@ -294,7 +326,8 @@ fn a_batch_has_one_phase_and_fits_a_controller() {
         (topics(450, 1), vec![200, 200, 50]),
         (topics(5, 2_000), vec![2, 2, 1]),
         (topics(2, 9_000), vec![1, 1]),
-        (topics(2, 1) + &acl("u", "read", "topic='t'"), vec![1, 2]),
+        (topics(2, 1) + &acl("u", "read", "topic='t'"), vec![2, 1]),
+        ((0..250).map(|at| acl(&format!("u{at}"), "alter", "cluster=true")).collect(), vec![250]),
     ] {
         let steps = plan(&wanted(&file), &Actual::default(), None).steps;
         assert_eq!(Vec::from_iter(batches(&steps).iter().map(Vec::len)), expected);
