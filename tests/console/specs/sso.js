@@ -6,6 +6,8 @@ import {
 } from "../lib/index.js";
 import { SECRET, withProvider } from "../lib/provider.js";
 
+const ADMINS = "User:admin;Group:admins";
+
 const header = (page) => page.getByRole("banner");
 const alert = (page) => page.getByRole("alert");
 const click = (page, name) => page.getByRole("button", { name, exact: true }).click();
@@ -55,7 +57,7 @@ function post(page, answer) {
 
 test("a user has the rights of its groups, until it logs out", async () => {
   const groups = { ann: ["shop", "temps"], root: ["admins"] };
-  const site = await withProvider(groups, { "super.users": "User:admin;Group:admins" });
+  const site = await withProvider(groups, { "super.users": ADMINS });
   for (const topic of ["shop-orders", "shop-wages", "other"]) {
     await site.on.cli(["topic", "create", topic, "--partitions=1"]);
   }
@@ -148,6 +150,21 @@ test.long("a session is renewed with its groups, and ends with its token", async
   await see(header(page), "ann");
   await ended(page);
   assert.deepEqual(provider.exchanges, ["authorization_code"]);
+});
+
+test.long("a command stops with its token while the provider hangs", async () => {
+  allowErrors(/status of 401/);
+  const site = await withProvider({ root: ["admins"] }, { "super.users": ADMINS });
+  await site.on.cli(["topic", "create", "orders", "--partitions=1"]);
+  site.provider.tokenSeconds = 8;
+  const page = await signedOn("/topics", site, "root");
+  const response = await page.evaluateHandle(() => {
+    const headers = { "Content-Type": "application/json" };
+    const body = JSON.stringify({ args: ["consume", "orders", "--follow"] });
+    return fetch("/api/command", { method: "POST", headers, body });
+  });
+  site.provider.fault = "hang";
+  assert.match(await response.evaluate((it) => it.text()), /has not renewed the login in time/);
 });
 
 test.long("a wrong issuer is refused", async () => {

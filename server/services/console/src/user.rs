@@ -13,6 +13,7 @@ use tokio::time::sleep;
 use crate::console::Console;
 use crate::cookie;
 use crate::sessions::Credentials;
+use crate::sso::Verdict;
 
 /// The time between two checks of a running command's login. The listener remembers accepted
 /// credentials for a few seconds, so most checks cost nothing.
@@ -90,14 +91,29 @@ impl User {
     pub(crate) async fn gone(&self, console: &Console, presence: Option<Presence>) -> &'static str {
         let Some(credentials) = &self.credentials else { return std::future::pending().await };
         loop {
-            sleep(CHECK_PAUSE).await;
+            let pause = match credentials {
+                Credentials::Header(_) => CHECK_PAUSE,
+                Credentials::Grant(grant) => CHECK_PAUSE.min(grant.until_next_event()),
+            };
+            sleep(pause).await;
             if let Some((id, presence)) = self.session.as_ref().zip(presence) {
                 let renews = presence == Presence::Active;
                 if console.sessions().find(id, renews, Instant::now()).is_none() {
                     return "The session has ended; log in again";
                 }
             }
-            match check(&self.visitor, credentials).await {
+            let proven = match credentials {
+                Credentials::Header(_) => check(&self.visitor, credentials).await,
+                // A request can wait for a late renewal, but a command would go on meanwhile.
+                Credentials::Grant(grant) => match grant.verdict() {
+                    Verdict::Valid(principal) => Ok(Some(principal)),
+                    Verdict::Ended => Ok(None),
+                    Verdict::Renewing => {
+                        return "The identity provider has not renewed the login in time; try again";
+                    }
+                },
+            };
+            match proven {
                 Ok(Some(now)) if self.caller.is(&now) => {}
                 Ok(Some(now)) if now.as_str() == &*self.caller.principal => {
                     return "The user's groups have changed; try again";

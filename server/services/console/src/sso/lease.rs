@@ -16,7 +16,7 @@ const LONGEST: Duration = Duration::from_secs(365 * 86_400);
 
 /// What a lease says at one moment.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(crate) enum Verdict {
     Valid(Principal),
     /// The ID token has expired, and the running renewal decides.
     Renewing,
@@ -47,6 +47,14 @@ impl Lease {
             true => Verdict::Valid(self.tokens.id.principal.clone()),
             false if self.is_renewing => Verdict::Renewing,
             false => Verdict::Ended,
+        }
+    }
+
+    /// When the next renewal is due, or else when the ID token expires.
+    pub(super) fn next_event(&self) -> Instant {
+        match self.tokens.refresh.is_some() && !self.is_renewing {
+            true => self.renewal.min(self.expiry),
+            false => self.expiry,
         }
     }
 
@@ -113,6 +121,21 @@ mod tests {
             refresh: refresh.map(Secret::from),
             lifetime: Duration::from_secs(100),
             logout_url: None,
+        }
+    }
+
+    #[test]
+    fn the_next_event_is_a_renewal_or_the_expiry() {
+        let start = Instant::now();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        assert_eq!(Lease::new(tokens("1", None), start).next_event(), at(100));
+        let mut lease = Lease::new(tokens("1", Some("old")), start);
+        assert_eq!(lease.next_event(), at(75));
+        for (failure, next) in [(80, 85), (99, 100)] {
+            assert!(lease.begin_renewal(at(failure)).is_some());
+            assert_eq!(lease.next_event(), at(100));
+            _ = lease.end_renewal(Err(ProviderError::Unavailable(String::new())), at(failure));
+            assert_eq!(lease.next_event(), at(next));
         }
     }
 

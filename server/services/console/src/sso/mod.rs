@@ -9,7 +9,7 @@ mod lease;
 
 use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use corelog_http_listener::{ApiError, BriefCache, LogGate, Tenant};
 use corelog_security::principal::Principal;
@@ -26,7 +26,8 @@ use crate::slots::Lane;
 use attempt::Attempts;
 use client::Client;
 pub use client::SsoSettings;
-use lease::{Lease, Verdict};
+use lease::Lease;
+pub(crate) use lease::Verdict;
 
 /// The parameters with which the provider has sent the browser back.
 #[derive(Deserialize)]
@@ -131,20 +132,29 @@ impl Grant {
     /// The user with its current groups; `None` if the login has ended. It waits for the provider
     /// only if the ID token has expired.
     pub(crate) async fn principal(self: &Arc<Grant>) -> Option<Principal> {
-        let due = self.lease().begin_renewal(Instant::now());
-        if let Some(token) = due {
-            // A request that is cancelled must not lose the next refresh token.
-            tokio::spawn(self.clone().renew(token));
-        }
         loop {
             let renewed = pin!(self.renewed.notified());
-            let verdict = self.lease().verdict(Instant::now());
-            match verdict {
+            match self.verdict() {
                 Verdict::Valid(principal) => return Some(principal),
                 Verdict::Ended => return None,
                 Verdict::Renewing => timeout(PROVIDER_WAIT, renewed).await.ok()?,
             }
         }
+    }
+
+    /// What the tokens prove now. It starts a renewal that is due, and does not wait for it.
+    pub(crate) fn verdict(self: &Arc<Grant>) -> Verdict {
+        let (mut lease, now) = (self.lease(), Instant::now());
+        if let Some(token) = lease.begin_renewal(now) {
+            // A request that is cancelled must not lose the next refresh token.
+            tokio::spawn(self.clone().renew(token));
+        }
+        lease.verdict(now)
+    }
+
+    /// The time after which [`Grant::verdict`] must be asked again.
+    pub(crate) fn until_next_event(&self) -> Duration {
+        self.lease().next_event().saturating_duration_since(Instant::now())
     }
 
     /// Ends the renewals. Returns the URL that ends the user's session at the provider, and leads
