@@ -167,6 +167,20 @@ test.long("a command stops with its token while the provider hangs", async () =>
   assert.match(await response.evaluate((it) => it.text()), /has not renewed the login in time/);
 });
 
+test.long("a session outlasts a rotation of the provider's keys", async () => {
+  const site = await withProvider({ ann: [] });
+  const provider = Object.assign(site.provider, { tokenSeconds: 3 });
+  const page = await signedOn("/topics", site, "ann");
+  // The node keeps the keys for longer than a token lasts, so a renewal meets an unknown key.
+  for (let round = 0; round < 3; round += 1) {
+    await provider.open({ consoles: [site.on.url] });
+    provider.exchanges = [];
+    await eventually(async () => (await session(page)) && provider.exchanges.length > 0);
+  }
+  assert.equal((await session(page)).principal, "User:ann");
+  assert.doesNotMatch(readFileSync(site.on.log, "utf8"), /cannot renew/);
+});
+
 test.long("a wrong issuer is refused", async () => {
   allowErrors(/status of 401/);
   const site = await withProvider({ ann: [] });

@@ -1,6 +1,7 @@
 //! An OpenID provider: its discovery document, its token endpoint, and the checks of its ID tokens.
 //! The connections, the keys and the rules for claims are those of OAUTHBEARER.
 
+use std::cell::Cell;
 use std::fmt;
 use std::sync::Arc;
 
@@ -62,6 +63,7 @@ pub struct OpenIdProvider {
     /// Whether the client's secret belongs into the header `Authorization`, and not into the form.
     pub takes_basic: bool,
     token_endpoint: Location,
+    key_endpoint: Location,
     keys: Arc<[Key]>,
     rules: ClaimRules,
     client_id: String,
@@ -96,18 +98,14 @@ impl OpenIdProvider {
         listener: &EndpointSettings,
     ) -> Result<OpenIdProvider, ProviderError> {
         let unusable = |error: SettingError| ProviderError::Unavailable(error.to_string());
-        let unread = |at: &Location, why| ProviderError::Unavailable(format!("{at}: {why}"));
         let settings = Settings::load(listener, Mechanism::OauthBearer).map_err(unusable)?;
         let locate = |url: &str| Location::new(url, url, &settings).map_err(unusable);
         let at = locate(&document_url(issuer))?;
-        let text = at.get().map_err(|why| unread(&at, why))?;
-        let json = serde_json::from_str(&text).map_err(|_| unread(&at, "no JSON".to_owned()))?;
+        let text = at.get().map_err(|why| unread(&at, &why))?;
+        let json = serde_json::from_str(&text).map_err(|_| unread(&at, "no JSON"))?;
         let document = Document::read(&json, issuer).map_err(ProviderError::Refused)?;
-        let at = locate(document.keys)?;
-        let keys = jwks::read(&at).map_err(|why| unread(&at, why))?;
-        if keys.is_empty() {
-            return Err(unread(&at, "it has no public key for signatures".to_owned()));
-        }
+        let key_endpoint = locate(document.keys)?;
+        let keys = read_keys(&key_endpoint)?;
         let expected = [(ISSUER, issuer), (CLIENT_ID, client_id)];
         Ok(OpenIdProvider {
             authorization_url: document.authorization.to_owned(),
@@ -115,6 +113,7 @@ impl OpenIdProvider {
             logout_url: document.logout.map(str::to_owned),
             takes_basic: document.takes_basic,
             token_endpoint: locate(document.token)?,
+            key_endpoint,
             keys,
             rules: ClaimRules::of_client(&settings.properties, expected).map_err(unusable)?,
             client_id: client_id.to_owned(),
@@ -136,18 +135,32 @@ impl OpenIdProvider {
             (status @ (408 | 429 | 500..), _) => Err(http::bad_status(status)),
             response => Ok(response),
         });
-        response.map_err(|why| ProviderError::Unavailable(format!("{at}: {why}")))
+        response.map_err(|why| unread(at, &why))
     }
 
-    /// Checks an ID token, except for its nonce.
+    /// Checks an ID token, except for its nonce. If no known key has signed it, the provider may
+    /// have a new one, so it reads the keys again, and blocks.
     ///
     /// # Errors
-    /// It is not valid for this client.
+    /// It is not valid for this client, or the keys cannot be read.
     pub fn verify(&self, token: &str, now_ms: i64) -> Result<IdToken, ProviderError> {
-        let claims = signed::claims(token, &self.keys, &|| {});
+        let is_unknown = Cell::new(false);
+        let mut claims = signed::claims(token, &self.keys, &|| is_unknown.set(true));
+        if is_unknown.get() {
+            claims = signed::claims(token, &read_keys(&self.key_endpoint)?, &|| {});
+        }
         let token = claims.and_then(|it| id_token(&it, &self.rules, &self.client_id, now_ms));
         token.map_err(ProviderError::Refused)
     }
+}
+
+fn read_keys(at: &Location) -> Result<Arc<[Key]>, ProviderError> {
+    let keys = jwks::read(at).map_err(|why| unread(at, &why))?;
+    if keys.is_empty() { Err(unread(at, "it has no public key for signatures")) } else { Ok(keys) }
+}
+
+fn unread(at: &Location, why: &str) -> ProviderError {
+    ProviderError::Unavailable(format!("{at}: {why}"))
 }
 
 fn document_url(issuer: &str) -> String {

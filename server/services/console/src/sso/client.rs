@@ -120,15 +120,19 @@ impl Client {
         }
     }
 
-    /// Exchanges a refresh token.
-    pub(super) fn refresh(&self, token: &Secret) -> Result<Tokens, ProviderError> {
-        let (provider, token) = (self.provider()?, RefreshToken::new(token.expose().to_owned()));
-        let response = (self.oauth(&provider)?.exchange_refresh_token(&token))
+    /// Exchanges a refresh token. Its successor replaces it, also if the ID token cannot be checked
+    /// then: the provider may accept each only once.
+    pub(super) fn refresh(&self, token: &mut Secret) -> Result<Tokens, ProviderError> {
+        let (provider, old) = (self.provider()?, RefreshToken::new(token.expose().to_owned()));
+        let response = (self.oauth(&provider)?.exchange_refresh_token(&old))
             .request(&|request| send(&provider, &request));
+        if let Some(new) = response.as_ref().ok().and_then(TokenResponse::refresh_token) {
+            *token = new.secret().as_str().into();
+        }
         checked(&provider, response)
     }
 
-    /// The keys are read before each exchange, so a new key is known and a revoked one is not.
+    /// The keys are at most some seconds old, so a revoked one is not known.
     fn provider(&self) -> Discovery {
         let mut last = self.discovered.lock().expect("a panic ends the process");
         last.take_if(|(at, _)| at.elapsed() >= DISCOVERY_TIME);
@@ -193,10 +197,9 @@ fn checked(
     })?;
     let missing = || ProviderError::Refused("the provider has sent no ID token".to_owned());
     let encoded = response.extra_fields().id_token.as_deref().ok_or_else(missing)?;
-    let now_ms = now_ms();
-    let id = provider.verify(encoded, now_ms)?;
+    let id = provider.verify(encoded, now_ms())?;
     Ok(Tokens {
-        lifetime: Duration::from_millis((id.expiry_ms - now_ms).try_into().unwrap_or(0)),
+        lifetime: Duration::from_millis((id.expiry_ms - now_ms()).try_into().unwrap_or(0)),
         id,
         encoded: encoded.into(),
         refresh: response.refresh_token().map(|token| token.secret().as_str().into()),

@@ -67,6 +67,13 @@ impl Lease {
         Some(token)
     }
 
+    /// Keeps the token for the next renewal, unless the user has logged out.
+    pub(super) fn replace_refresh_token(&mut self, token: Secret) {
+        if let Some(old) = &mut self.tokens.refresh {
+            *old = token;
+        }
+    }
+
     /// A refusal ends the lease at once. Without an answer it lasts until its expiry.
     pub(super) fn end_renewal(
         &mut self,
@@ -136,6 +143,22 @@ mod tests {
             assert_eq!(lease.next_event(), at(100));
             _ = lease.end_renewal(Err(ProviderError::Unavailable(String::new())), at(failure));
             assert_eq!(lease.next_event(), at(next));
+        }
+    }
+
+    #[test]
+    fn a_new_refresh_token_outlasts_a_failed_renewal_but_no_logout() {
+        let start = Instant::now();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        for (logs_out, next) in [(false, Some("new")), (true, None)] {
+            let mut lease = Lease::new(tokens("1", Some("old")), start);
+            assert!(lease.begin_renewal(at(75)).is_some());
+            if logs_out {
+                lease.log_out();
+            }
+            lease.replace_refresh_token("new".into());
+            _ = lease.end_renewal(Err(ProviderError::Unavailable(String::new())), at(80));
+            assert_eq!(lease.begin_renewal(at(85)), next.map(Secret::from));
         }
     }
 

@@ -169,11 +169,14 @@ impl Grant {
         Some(url.into())
     }
 
-    async fn renew(self: Arc<Grant>, token: Secret) {
+    async fn renew(self: Arc<Grant>, mut token: Secret) {
         static LOG: LogGate = LogGate::new();
-        let sso = self.sso.clone();
-        let result =
-            self.sso.pool.run(Lane::Renewal, &self.name, move || sso.client.refresh(&token));
+        let grant = self.clone();
+        let result = self.sso.pool.run(Lane::Renewal, &self.name, move || {
+            let result = grant.sso.client.refresh(&mut token);
+            grant.lease().replace_refresh_token(token);
+            result
+        });
         let result = result.await.unwrap_or_else(|it| Err(ProviderError::Unavailable(it.message)));
         let ended = self.lease().end_renewal(result, Instant::now());
         self.renewed.notify_waiters();
