@@ -26,6 +26,7 @@ GROUPS = {
     "root": ["admins"],
     "stranger": [],
     "leaver": ["shop"],
+    "joiner": ["shop"],
     "most": ["shop", *(f"{number:032}" for number in range(499))],
     "excess": ["shop", *map(str, range(500))],
 }
@@ -188,4 +189,20 @@ def test_rights_end_with_the_membership(nodes, provider):
         provider.change(tokenSeconds=600)
     after = bearer(nodes[0], "rest", provider, "leaver")
     statuses = [web.get(f"{path}/instances/one/subscription").status for web in (after, before)]
-    expect(statuses, [404, 200], "the consumer instance with the new token and with the old")
+    expect(statuses, [404, 404], "the consumer instance with the new token, and then the old")
+
+
+def test_a_consumer_instance_makes_room_when_its_user_joins_a_group(nodes, provider):
+    path, v2 = "/consumers/shop-joiner", {"Content-Type": "application/vnd.kafka.v2+json"}
+    for groups in (["shop"], ["shop", "choir"]):
+        provider.change(groups=GROUPS | {"joiner": groups})
+        web = bearer(nodes[0], "rest", provider, "joiner").with_headers(v2)
+        web.post(path, {"name": "one"}).ok()
+        expect(web.post(path, {"name": "one"}).status, 409, "a second instance of the name")
+        response = web.post(f"{path}/instances/one/subscription", {"topics": ["shop-orders"]})
+        expect(response.status, 204, "the subscription")
+
+        def assigned(web=web):
+            return len(web.get(f"{path}/instances/one/assignments").ok()["partitions"])
+
+        eventually(assigned, 3, f"the partitions with {groups}")

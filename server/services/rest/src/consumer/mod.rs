@@ -4,7 +4,7 @@ mod instance;
 mod positions;
 mod reader;
 
-use std::collections::HashMap;
+use std::collections::hash_map::{Entry, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -30,9 +30,8 @@ const UPKEEP: Duration = Duration::from_secs(5);
 const UNREAD: Duration = Duration::from_secs(10);
 
 /// The creator's principal, the group, and the instance's name. So no user can reach, or take the
-/// name of, another user's instance. Last come the groups of the creator's login, whose rights the
-/// instance has: it ends for a user who leaves one.
-type Key = (Arc<str>, String, String, Option<Arc<[String]>>);
+/// name of, another user's instance.
+type Key = (Arc<str>, String, String);
 
 /// An instance with its connections for fetches.
 pub(crate) struct Consumer {
@@ -43,6 +42,11 @@ pub(crate) struct Consumer {
 }
 
 impl Consumer {
+    /// An instance joins and commits with the groups of the login that has created it.
+    fn is_outdated(&self, context: &Context) -> bool {
+        self.instance.creator.groups != context.caller.groups
+    }
+
     /// The next records as a JSON array.
     pub(crate) async fn read(&self, context: &Context, demand: Demand) -> Result<Body> {
         let Ok(mut slot) = tokio::time::timeout_at(demand.deadline, self.reader.lock()).await
@@ -84,6 +88,7 @@ impl Consumers {
     ) -> Result<()> {
         // A user without rights takes no place in the table.
         offsets::check_group(&context.client, group).await?;
+        self.end_outdated(context, group, name).await;
         let (key, mut table) = (key(context, group, name), self.table());
         if table.contains_key(&key) {
             let message = format!("the group has a consumer instance `{}` already", brief(name));
@@ -114,6 +119,15 @@ impl Consumers {
             Arc::clone(consumer)
         });
         let consumer = found.ok_or_else(|| self.missing(group, name))?;
+        if consumer.is_outdated(context) {
+            self.end_outdated(context, group, name).await;
+            let message = format!(
+                "the consumer instance `{}` has ended, because your login has other groups than \
+                 the one that created it; create the instance again",
+                brief(name)
+            );
+            return Err(ApiError::new(error::INSTANCE_NOT_FOUND, message));
+        }
         // ACLs may tell the addresses of one user apart.
         if consumer.instance.creator != context.caller {
             offsets::check_group(&context.client, group).await?;
@@ -135,6 +149,16 @@ impl Consumers {
         let all = Vec::from_iter(self.table().drain().map(|(_, (consumer, _))| consumer));
         let releases = Vec::from_iter(all.iter().map(|one| one.instance.release(true)));
         join_all(releases).await;
+    }
+
+    /// Ends the instance if its user now has other groups. Otherwise it would keep its partitions,
+    /// and the rights of the old groups, until it is idle.
+    async fn end_outdated(&self, context: &Context, group: &str, name: &str) {
+        let (consumer, _) = match self.table().entry(key(context, group, name)) {
+            Entry::Occupied(row) if row.get().0.is_outdated(context) => row.remove(),
+            _ => return,
+        };
+        consumer.instance.release(true).await;
     }
 
     fn missing(&self, group: &str, name: &str) -> ApiError {
@@ -176,6 +200,5 @@ impl Consumers {
 }
 
 fn key(context: &Context, group: &str, name: &str) -> Key {
-    let caller = &context.caller;
-    (Arc::clone(&caller.principal), group.to_owned(), name.to_owned(), caller.groups.shared())
+    (Arc::clone(&context.caller.principal), group.to_owned(), name.to_owned())
 }
