@@ -189,6 +189,24 @@ def test_tls_with_tokens_and_certificates(site):
     node.await_log("audit: denied", '"User:certified"')
 
 
+def test_single_sign_on_trusts_what_the_shared_section_of_a_jaas_file_trusts(site):
+    provider, file = identity.IdentityProvider(site.pki), site.directory / "console-sso.jaas"
+    settings = tls_settings(site.pki, provider) | {
+        "java.security.auth.login.config": file,
+        "console.oidc.issuer": provider.url,
+        "console.oidc.client.id": "console",
+    }
+    module = settings.pop("listener.name.client.oauthbearer.sasl.jaas.config")
+    file.write_text(f"client.KafkaServer {{ {module} }};")
+    node = site.node("console-sso", settings)
+    web = Web(node.ports["console"], site.tls())
+    expect(Console.log_in(web, {"token": provider.token()}).principal(), "User:bearer", "the user")
+    # This provider's document names no issuer. Without trust it is not read, and the status is 503.
+    message = web.with_headers({"Origin": web.url}).post("/api/sso/start", {}).error(40101)
+    assert "but console.oidc.issuer is" in message, message
+    node.kill()
+
+
 def test_a_user_has_only_its_own_rights_on_every_node(site):
     nodes, topic = site.cluster, "console-rights"
     admin, nobody = Console.of(nodes[0]), Console.of(nodes[0], "nobody")

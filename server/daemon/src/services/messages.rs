@@ -74,6 +74,8 @@ pub(super) struct OidcSetup {
     pub(super) client_id: String,
     pub(super) client_secret: String,
     pub(super) scopes: Vec<String>,
+    /// The listener whose section of the JAAS file applies.
+    pub(super) listener: String,
     /// The settings of the console's listener for OAUTHBEARER.
     pub(super) properties: BTreeMap<String, String>,
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use corelog_config::broker::Config;
 use corelog_config::loggers::Logger;
+use corelog_config::security::ServiceListener;
 use corelog_config::services::{
     CONSOLE, ConsoleSettings, OidcSettings, REGISTRY, RegistrySettings, ServiceSettings,
 };
@@ -117,7 +118,7 @@ impl SetupSource {
             connect_clusters: clusters
                 .map(|(name, urls)| (name, urls.expose().to_owned()))
                 .collect(),
-            oidc: settings.oidc.zip(own).map(|(settings, own)| oidc(settings, &own.endpoint)),
+            oidc: settings.oidc.zip(own).map(|(settings, own)| oidc(settings, own)),
         }
     }
 
@@ -152,14 +153,16 @@ fn login(settings: &EndpointSettings) -> NodeLogin {
     }
 }
 
-fn oidc(settings: OidcSettings, listener: &EndpointSettings) -> OidcSetup {
+fn oidc(settings: OidcSettings, own: &ServiceListener) -> OidcSetup {
     let OidcSettings { issuer, client_id, client_secret, scopes } = settings;
     // The child needs no key of the listener, and no password of its users.
     let parts = ["oauthbearer.", "sasl.login.", "auth.login.config", "ssl.default.", "ssl.crl."];
-    let mut properties = exposed(&listener.properties);
+    let mut properties = exposed(&own.endpoint.properties);
     properties.retain(|name, _| parts.iter().any(|part| name.contains(part)));
     let client_secret = client_secret.expose().to_owned();
-    OidcSetup { issuer, client_id, client_secret, scopes, properties }
+    // A console that shares a listener's users shares its login modules, with their truststore.
+    let listener = own.sasl_of.as_ref().unwrap_or(&own.endpoint.listener).clone();
+    OidcSetup { issuer, client_id, client_secret, scopes, listener, properties }
 }
 
 fn controllers(config: &Config) -> Vec<String> {

@@ -130,7 +130,7 @@ fn sso(setup: &OidcSetup) -> SsoSettings {
         client_secret: setup.client_secret.as_str().into(),
         scopes: setup.scopes.clone(),
         listener: EndpointSettings {
-            listener: CONSOLE.listener.to_owned(),
+            listener: setup.listener.clone(),
             properties: setup.properties.clone().into_iter().collect(),
             ..EndpointSettings::default()
         },
