@@ -49,7 +49,7 @@ function configuration(state) {
   return {
     clients: clients(state),
     clientDefaults: { id_token_signed_response_alg: "ES256" },
-    jwks: { keys: [newKey()] },
+    jwks: { keys: state.keys },
     cookies: { keys: [randomUUID()] },
     claims: { openid: ["sub"], profile: ["preferred_username", "realm_access"], email: ["email"] },
     conformIdTokenClaims: false,
@@ -106,12 +106,12 @@ export async function listen() {
   await once(server.listen(0, HOST), "listening");
   state.url = `http://${HOST}:${server.address().port}`;
   state.close = () => server.close().closeAllConnections();
-  /** Each call makes a new key. `issuer` is the name under which the provider signs. */
+  /** Each call adds a key, with which the provider then signs under the name `issuer`. */
   state.open = async ({ consoles = [state.url], applications = [], issuer = state.url }) => {
     // Its notices would go to standard output, which carries the messages of the tests.
     console.info = console.error;
     const { default: Provider } = await import(pathToFileURL(load.resolve("oidc-provider")));
-    Object.assign(state, { consoles, applications });
+    Object.assign(state, { consoles, applications, keys: [newKey(), ...(state.keys ?? [])] });
     const provider = new Provider(issuer, configuration(state));
     provider.on("grant.success", ({ oidc }) => state.exchanges.push(oidc.params.grant_type));
     provider.on("server_error", (_, error) => console.error(error));
