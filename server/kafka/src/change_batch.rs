@@ -1,7 +1,7 @@
 //! Gathers the changes of a request that changes no metadata, for the list of changes and the
 //! audit log.
 
-use corelog_core::metadata::changes::{Action, Change, Field, Kind};
+use corelog_core::metadata::changes::{Action, Author, Change, Field, Kind};
 
 use crate::authorization::Access;
 use crate::call::Call;
@@ -15,6 +15,7 @@ const OVERHEAD: usize = 64;
 
 pub(crate) struct ChangeBatch {
     access: Access,
+    author: Author,
     /// A mirror or a restore repeats what was done elsewhere, so it is only logged.
     is_copier: bool,
     changes: Vec<Change>,
@@ -26,7 +27,8 @@ pub(crate) struct ChangeBatch {
 impl ChangeBatch {
     pub(crate) fn new(call: &Call) -> ChangeBatch {
         let (access, is_copier) = (call.access(), is_copier(call));
-        ChangeBatch { access, is_copier, changes: Vec::new(), bytes: 0, omitted: None }
+        let author = access.author(&call.client_id);
+        ChangeBatch { access, author, is_copier, changes: Vec::new(), bytes: 0, omitted: None }
     }
 
     /// Whether the list will get further changes, so that their old values are worth looking up.
@@ -47,7 +49,7 @@ impl ChangeBatch {
 
     /// Writes a change only to the audit log.
     pub(crate) fn log(&self, change: &Change) {
-        self.access.audit_change(&change.summary);
+        self.access.log_change(&self.author, change);
     }
 
     pub(crate) async fn record(mut self, call: &Call) {

@@ -37,7 +37,7 @@ pub(crate) async fn answer(mut call: Call, query: Bytes) -> Result<Answer, Close
         call.log_limit(Limit::MirrorQuery, why);
     }
     if let Some(line) = query.audited {
-        access.audit_change(line);
+        access.audit_check(&line);
     }
     let answer = query.answer.await;
     call.grow(2 * answer.len() as u64).await;

@@ -124,11 +124,11 @@ impl Order {
             Task::Group(group) => (Action::Altered, &*group.name),
             _ => (Action::Altered, ""),
         };
-        Some(Change::new(Kind::Restore, action, name, self.audit_line()?))
+        Some(Change::new(Kind::Restore, action, name, self.summary()?))
     }
 
-    /// What the audit log says of it; `None` if it changes nothing.
-    pub(crate) fn audit_line(&self) -> Option<String> {
+    /// The change in words; `None` if it changes nothing.
+    fn summary(&self) -> Option<String> {
         let Order { take_over, skip_damaged, .. } = self;
         let as_of = self.as_of_ms.map(|ms| format!(", as-of=@{ms}")).unwrap_or_default();
         Some(match &self.task {

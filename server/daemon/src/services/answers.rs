@@ -104,7 +104,8 @@ impl Answers {
         let (host, api) = (address.to_canonical().to_string(), api.name().to_owned());
         let author = Author { principal: member.principal, host, client_id: String::new(), api };
         let changes = Vec::from_iter(change.decode());
-        record_service_changes(&self.monitor, author, Timestamp(now_ms()), changes);
+        let (has_authorizer, now) = (self.policy.is_some(), Timestamp(now_ms()));
+        record_service_changes(&self.monitor, has_authorizer, author, now, changes);
     }
 
     /// Hands a socket to a shard. A malformed caller closes the socket.

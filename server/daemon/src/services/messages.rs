@@ -155,7 +155,7 @@ pub(super) enum ToBroker {
     Alive,
     Question(u64, Question),
     /// For the audit log.
-    Change(Api, CallerName, String),
+    Check(Api, CallerName, String),
     /// For the list of changes and the audit log.
     Record(Api, CallerName, ServiceChange),
     /// Whether the registry's memory is a fault, the problem, and the remedy.

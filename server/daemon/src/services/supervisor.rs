@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use corelog_core::finding::{Finding, Findings};
 use corelog_drive::Stop;
 use corelog_http_listener::Stage;
-use corelog_kafka::audit_service_change;
+use corelog_kafka::audit_service_check;
 use corelog_metrics::monitor::Monitor;
 use rustix::net::{Shutdown, shutdown};
 use rustix::process::{Pid, Signal, kill_process};
@@ -290,8 +290,8 @@ impl Supervisor {
                         _ = outbox.send((answer, Vec::new()));
                     });
                 }
-                ToBroker::Change(api, (member, address), what) => {
-                    audit_service_change(api.name(), (&member.principal, address), &what);
+                ToBroker::Check(api, (member, address), what) => {
+                    audit_service_check(api.name(), (&member.principal, address), &what);
                 }
                 ToBroker::Record(api, caller, change) => self.answers.record(api, caller, change),
                 ToBroker::RegistryFinding(parts) => {

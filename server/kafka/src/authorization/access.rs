@@ -1,6 +1,5 @@
 //! The rights of the client of one request.
 
-use std::fmt::Display;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -200,10 +199,10 @@ impl Access {
         self.is_enforced() || !self.principal.is_anonymous()
     }
 
-    /// Writes an action to the audit log only, which is no entry for the list of changes.
-    pub(crate) fn audit_change(&self, change: impl Display) {
+    /// Logs an act that needs the rights of a change, but makes none.
+    pub(crate) fn audit_check(&self, what: &str) {
         if self.is_audited() {
-            audit::changed(&self.source(), &change);
+            audit::checked(&self.source(), what);
         }
     }
 

@@ -113,23 +113,23 @@ pub(crate) fn audit_denial((principal, address): (&Principal, IpAddr), api: ApiK
     denied(&Source { principal, address, api: api.name() }, None, &why);
 }
 
-/// Logs an admin's action that is not in the list of changes.
-pub(super) fn changed(source: &Source, change: &dyn Display) {
-    log_change((source.principal, &source.address, source.api), change, &[]);
+/// Logs an act that needs the rights of a change, but makes none.
+pub(super) fn checked(source: &Source, what: &str) {
+    log_change((source.principal, &source.address, source.api), what, &[]);
 }
 
-/// Logs a change of that list.
+/// Logs a change.
 pub(super) fn recorded(author: &Author, change: &Change) {
     log_change((&author.principal, &author.host, &author.api), &change.summary, &change.fields);
 }
 
 fn log_change(
     (principal, host, api): (&str, &dyn Display, &str),
-    change: &dyn Display,
+    change: &str,
     fields: &[Field],
 ) {
     let Some(suppressed) = CHANGE_LIMIT.admit(principal, Instant::now()) else { return };
-    let (change, mut values) = (change.to_string(), String::new());
+    let mut values = String::new();
     for field in fields {
         if values.len() >= CHANGE_BYTES {
             break;
@@ -141,7 +141,7 @@ fn log_change(
         principal = cut(principal, NAME_BYTES),
         host = %host,
         api = %api,
-        change = cut(&change, CHANGE_BYTES),
+        change = cut(change, CHANGE_BYTES),
         suppressed,
         values = (!fields.is_empty()).then(|| cut(&values, CHANGE_BYTES)),
         "audit: changed"

@@ -7,6 +7,7 @@ use corelog_config::{mirror, security, table};
 use corelog_core::id::Timestamp;
 use corelog_core::metadata::changes::{Author, Change, REQUEST_BYTES, Signature, paginate};
 use corelog_metrics::monitor::Monitor;
+use corelog_security::principal::Principal;
 
 use super::access::Access;
 use super::audit;
@@ -56,6 +57,7 @@ impl Call {
         if changes.is_empty() {
             return;
         }
+        self.begin_change();
         let (shard, access) = (&self.broker.shard, self.access());
         let (author, now) = (access.author(&self.client_id), shard.now().wall);
         for change in &changes {
@@ -70,16 +72,19 @@ impl Call {
     }
 }
 
-/// Writes the changes of an HTTP service to the audit log, and sends them to the list of changes.
-/// It does not wait.
+/// Sends the changes of an HTTP service or a restore to the list of changes, without waiting. They
+/// go to the audit log too, unless the node neither knows nor restricts their author.
 pub fn record_service_changes(
     monitor: &Monitor,
+    has_authorizer: bool,
     author: Author,
     now: Timestamp,
     changes: Vec<Change>,
 ) {
-    for change in &changes {
-        audit::recorded(&author, change);
+    if has_authorizer || author.principal != Principal::anonymous().as_str() {
+        for change in &changes {
+            audit::recorded(&author, change);
+        }
     }
     drop(monitor.outbox.add(paginate(&author, now, &changes, REQUEST_BYTES)));
 }

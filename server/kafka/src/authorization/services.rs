@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use corelog_core::acl::{Decision, Operation, ResourceType};
 
-use super::audit::{Source, changed, denied};
+use super::audit::{Source, checked, denied};
 
 /// Counts and logs the denial of an operation on a named resource. `api` names the service.
 pub fn audit_service_denial(
@@ -16,7 +16,7 @@ pub fn audit_service_denial(
     denied(&Source { principal, address, api }, Some(((operation, kind), name)), why);
 }
 
-/// Logs a change.
-pub fn audit_service_change(api: &'static str, (principal, address): (&str, IpAddr), change: &str) {
-    changed(&Source { principal, address, api }, &change);
+/// Logs an act that needs the rights of a change, but makes none.
+pub fn audit_service_check(api: &'static str, (principal, address): (&str, IpAddr), what: &str) {
+    checked(&Source { principal, address, api }, what);
 }

@@ -87,7 +87,7 @@ impl Services for CallerServices {
             let summary = format!("Connect cluster {name}: {what}");
             let change = |action| Change::new(Kind::Connect, action, name, &summary);
             match what.split(' ').next() {
-                Some("validate") => rights.audit_change(caller, &summary),
+                Some("validate") => rights.audit_check(caller, &summary),
                 Some("create") => rights.record_change(caller, change(Action::Created)),
                 Some("delete") => rights.record_change(caller, change(Action::Deleted)),
                 _ => rights.record_change(caller, change(Action::Altered)),

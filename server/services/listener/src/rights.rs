@@ -37,5 +37,5 @@ pub trait Rights: Send + Sync + 'static {
     fn record_change(&self, caller: &Caller, change: Change);
 
     /// Writes only to the audit log, for an act that needs the rights of a change but makes none.
-    fn audit_change(&self, caller: &Caller, what: &str);
+    fn audit_check(&self, caller: &Caller, what: &str);
 }

@@ -95,3 +95,25 @@ fn a_line_has_the_old_and_the_new_value_and_a_repeated_request_has_none() {
     let values = r#"values="retention.ms: 70000 -> 80000""#;
     assert!(matches!(lines[..], [line] if line.contains(values)), "{log}");
 }
+
+#[test]
+fn a_change_that_the_list_leaves_out_is_logged_with_its_values() {
+    // The list takes 100 deletions in a row.
+    const DELETIONS: u8 = 101;
+    let secured = start();
+    printed(secured.ask(ADMIN, &["topic", "create", "t", "--partitions", "1"]));
+    let records = "record\n".repeat(DELETIONS.into());
+    printed(secured.feed(ADMIN, &["produce", "t"], records.as_bytes()));
+    let mut connection = secured.connect(ADMIN);
+    for offset in 1..=i64::from(DELETIONS) {
+        let partitions = vec![DeleteRecordsPartition { partition_index: 0, offset }];
+        let topics = vec![DeleteRecordsTopic { name: "t".into(), partitions }];
+        connection.call(&DeleteRecordsRequest { topics, timeout_ms: 60_000 }).expect("a response");
+    }
+    let listed = printed(secured.ask(ADMIN, &["cluster", "changes", "--kind", "records"]));
+    let log = secured.stop().1;
+    for (values, is_listed) in [("0: 99 -> 100", true), ("0: 100 -> 101", false)] {
+        assert_eq!(listed.contains(values), is_listed, "{listed}");
+        assert!(log.contains(&format!(r#"values="start of partition {values}""#)), "{log}");
+    }
+}

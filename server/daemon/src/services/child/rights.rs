@@ -111,9 +111,9 @@ impl Rights for BrokerRights {
     }
 
     /// As on a Kafka listener, nothing is logged of a caller that is neither known nor restricted.
-    fn audit_change(&self, caller: &Caller, what: &str) {
+    fn audit_check(&self, caller: &Caller, what: &str) {
         if self.super_users.is_some() || *caller.principal != *Principal::anonymous().as_str() {
-            self.link.tell(ToBroker::Change(self.api, name_of(caller), what.to_owned()), None);
+            self.link.tell(ToBroker::Check(self.api, name_of(caller), what.to_owned()), None);
         }
     }
 }
