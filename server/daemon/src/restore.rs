@@ -1,5 +1,6 @@
 //! Gives a restore this broker's store, metadata and connections.
 
+use std::net::IpAddr;
 use std::os::unix::net;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -9,18 +10,20 @@ use corelog_client::{ClientError, Options};
 use corelog_config::broker::Config;
 use corelog_core::id::Timestamp;
 use corelog_core::io::request::{Reply, Request};
+use corelog_core::metadata::changes::Author;
 use corelog_core::metadata::tiering::TieringCommand;
 use corelog_core::metadata::{Command, Image, Outcome};
 use corelog_core::mirror::CLIENT_ID;
 use corelog_core::remote::store::{Operation, StoreResult};
-use corelog_kafka::{Actor, LocalListener};
+use corelog_kafka::{Actor, LocalListener, record_service_changes, restored_offsets};
 use corelog_metrics::monitor::{Monitor, RestoreOrders};
 use corelog_metrics::version::VERSION;
 use corelog_restore::Jobs;
-use corelog_restore::host::{Host, Node, Operator};
+use corelog_restore::host::{GROUPS_CLIENT_ID, Host, Moved, Node, Operator};
 use corelog_security::clock::now_ms;
 use corelog_security::endpoint::NodeSecurity;
 use corelog_store::Store;
+use corelog_wire::api::ApiKey;
 use corelog_wire::messages::api_versions::ApiVersionsRequest;
 use tokio::net::UnixStream;
 use tokio::time::timeout;
@@ -96,6 +99,22 @@ impl Host for BrokerHost {
                 _ => None,
             }
         })
+    }
+
+    fn record(&self, Operator { principal, host, .. }: &Operator, moved: &Moved<'_>) {
+        let change = restored_offsets((moved.group, moved.is_queue), moved.topic, &moved.offsets);
+        let Some((monitor, change)) = self.monitor.upgrade().zip(change) else { return };
+        let api =
+            if moved.is_queue { ApiKey::AlterShareGroupOffsets } else { ApiKey::OffsetCommit };
+        let author = Author {
+            principal: principal.clone(),
+            // ACLs have an IPv6 address in its long form.
+            host: host.parse::<IpAddr>().map_or_else(|_| host.clone(), |it| it.to_string()),
+            client_id: GROUPS_CLIENT_ID.to_owned(),
+            api: api.name().to_owned(),
+        };
+        let has_authorizer = self.config.security.authorizer.is_some();
+        record_service_changes(&monitor, has_authorizer, author, self.now(), vec![change]);
     }
 }
 

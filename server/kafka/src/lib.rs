@@ -101,6 +101,7 @@ pub use authorization::{audit_http_denial, audit_service_check, audit_service_de
 pub use certificates::{RestoreCertificates, TlsListener};
 pub use credentials::ImageCredentials;
 pub use groups::OFFSETS_TOPIC;
+pub use offset_changes::restored_offsets;
 pub use peers::blocking::{BlockingLink, fetch_metadata};
 pub use produce::conditional::SCHEMAS_TOPIC;
 pub use quotas::registry::RegistryQuotas;

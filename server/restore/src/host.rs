@@ -28,6 +28,26 @@ pub trait Host: Connector {
 
     /// The controller's decision; `None` if there was none in time.
     fn command(&self, command: TieringCommand) -> BoxFuture<'_, Option<Result<(), String>>>;
+
+    /// Passes positions that were set to the list of changes and the audit log, without waiting.
+    fn record(&self, operator: &Operator, moved: &Moved<'_>);
+}
+
+/// The client id under which a running cluster's groups get their positions. Under a copier's,
+/// offsets change only in mirrored topics. A coordinator leaves these changes to [`Host::record`].
+pub const GROUPS_CLIENT_ID: &str = "corelog-restore";
+
+/// The positions that a group has got in one topic.
+#[derive(Debug)]
+pub struct Moved<'a> {
+    /// The group's name.
+    pub group: &'a str,
+    /// Whether it is a share group.
+    pub is_queue: bool,
+    /// The topic's name.
+    pub topic: &'a str,
+    /// Each partition with its old and its new offset.
+    pub offsets: Vec<(i32, Option<i64>, i64)>,
 }
 
 /// A broker's settings.

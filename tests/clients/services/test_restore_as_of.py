@@ -60,6 +60,13 @@ def offsets(node, group):
     return [one["committed"] for one in ask(node, "group", "describe", group)["partitions"]]
 
 
+def restored(node, group):
+    """The authors and the offsets of what restores have set, the oldest first."""
+    found = ask(node, "cluster", "changes", "--kind=offsets", f"--resource={group}")["changes"]
+    return [(one["principal"], [(it["old"], it["new"]) for it in one["fields"]])
+            for one in found[::-1] if one["client_id"] == "corelog-restore"]
+
+
 def values(node, topic):
     return "".join(one[-1] for one in records(node, topic))
 
@@ -111,6 +118,8 @@ def test_a_reset_and_a_deletion_of_a_group_are_undone(site):
     node.cli("group", "delete", "readers", "--yes")
     node.cli(*restore)
     expect(offsets(node, "readers"), [2, 3], "the offsets before the deletion")
+    moves = ([("0", "5"), ("0", "5")], [("5", "2"), ("5", "3")], [(None, "2"), (None, "3")])
+    eventually(lambda: restored(node, "readers"), [("User:admin", it) for it in moves], "the list")
 
     fill(node, queue(node, "jobs"), range(5))
     work(node, "jobs", "-n", "3", "--exec", "[ $RECORD_OFFSET != 1 ] || exit 75")
@@ -120,6 +129,7 @@ def test_a_reset_and_a_deletion_of_a_group_are_undone(site):
     reset(node, "jobs", "latest", "jobs")
     node.cli("group", "restore", "jobs", "--as-of", before)
     assert "0" not in (left := work(node, "jobs", "-n", "3")) and "1" in left, left
+    eventually(lambda: {who for who, _ in restored(node, "jobs")}, {"User:admin"}, "the authors")
 
 
 def test_the_groups_of_a_restored_topic(site):

@@ -5,9 +5,40 @@ mod resets;
 
 use corelog_core::metadata::changes::{Action, Change, Field, Kind};
 
+use crate::call::Call;
 use crate::change_batch::ChangeBatch;
 pub(crate) use old::OldOffsets;
 pub(crate) use resets::Resets;
+
+/// The client id under which a restore sets the positions of groups in a running cluster.
+const RESTORE: &str = "corelog-restore";
+
+/// Whether a restore has sent the request. It acts with its node's rights, and records the change
+/// itself under the name of its operator.
+pub(crate) fn is_restore(call: &Call) -> bool {
+    call.client.is_node() && *call.client_id == *RESTORE
+}
+
+/// The change that a restore has made in one topic, from each partition with its old and its new
+/// offset. `None` if no offset differs.
+#[must_use]
+pub fn restored_offsets(
+    (group, is_share): (&str, bool),
+    topic: &str,
+    offsets: &[(i32, Option<i64>, i64)],
+) -> Option<Change> {
+    let moved = offsets.iter().filter(|(_, old, new)| *old != Some(*new));
+    let fields = moved.map(|&(partition, old, new)| field(topic, partition, old, Some(new)));
+    let noun = if is_share { "share group" } else { "group" };
+    let change = in_topic(Action::Altered, (noun, group), topic).with(fields);
+    (!change.fields.is_empty()).then_some(change)
+}
+
+fn in_topic(action: Action, (noun, group): (&str, &str), topic: &str) -> Change {
+    let verb = if action == Action::Deleted { "deleted" } else { "set" };
+    let summary = format_args!("{verb} offsets of {noun} {group} for {topic}");
+    Change::new(Kind::Offsets, action, group, summary)
+}
 
 pub(crate) fn field(topic: &str, partition: i32, old: Option<i64>, new: Option<i64>) -> Field {
     Field::new(format_args!("{topic}-{partition}"), old, new)
@@ -27,8 +58,6 @@ pub(crate) fn push(
     topic: &str,
     fields: Vec<Field>,
 ) {
-    let verb = if action == Action::Deleted { "deleted" } else { "set" };
-    let summary = format_args!("{verb} offsets of {noun} {group} for {topic}");
-    let change = Change::new(Kind::Offsets, action, group, summary).with(fields);
+    let change = in_topic(action, (noun, group), topic).with(fields);
     if change.fields.is_empty() { batch.log(&change) } else { batch.push(change) }
 }

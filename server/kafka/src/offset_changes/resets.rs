@@ -85,7 +85,7 @@ impl Resets {
         let (group, is_command) = (commit.group.as_str(), COMMANDS.contains(&&*call.client_id));
         let is_member = commit.generation.0 >= 0 || commit.instance.is_some();
         let is_bookmark = is_command && group.ends_with(redrive::SUFFIX);
-        if is_member || is_bookmark || is_copier(call) {
+        if is_member || is_bookmark || is_copier(call) || super::is_restore(call) {
             return Resets::default();
         }
         let (mut found, mut end, mut kept) = (Vec::new(), 0, 0);

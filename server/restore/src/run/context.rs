@@ -12,7 +12,7 @@ use tokio::sync::{Mutex, Semaphore, SemaphorePermit, watch};
 use tokio::time::{Instant, sleep};
 
 use crate::error::{Error, Result};
-use crate::host::{Host, Node};
+use crate::host::{Host, Node, Operator};
 use crate::order::{Lane, Order};
 use crate::report::{Progress, Report};
 
@@ -32,6 +32,7 @@ pub(super) struct Context {
     pub(super) host: Arc<dyn Host>,
     pub(super) node: Node,
     pub(super) order: Order,
+    pub(super) operator: Operator,
     pub(super) client: Client,
     /// Shared by all jobs.
     memory: Arc<Semaphore>,
@@ -46,6 +47,7 @@ impl Context {
         host: Arc<dyn Host>,
         memory: Arc<Semaphore>,
         order: Order,
+        operator: Operator,
         to: watch::Sender<Progress>,
     ) -> Context {
         Context {
@@ -57,6 +59,7 @@ impl Context {
             progress: to,
             host,
             order,
+            operator,
         }
     }
 

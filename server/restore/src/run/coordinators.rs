@@ -23,11 +23,8 @@ use corelog_wire::messages::offset_fetch::{OffsetFetchRequest, OffsetFetchReques
 use super::context::{Context, all};
 use super::groups;
 use crate::error::{Result, check};
-use crate::host::Host;
+use crate::host::{GROUPS_CLIENT_ID, Host, Moved};
 use crate::plan::positions::{Position, State};
-
-/// Under a copier's client id, offsets change only in mirrored topics.
-const CLIENT_ID: &str = "corelog-restore";
 
 struct Plain(Arc<dyn Host>);
 
@@ -37,7 +34,7 @@ impl Connector for Plain {
         broker: Option<&'a Broker>,
         identity: &'a Identity,
     ) -> BoxFuture<'a, Result<Connection, ClientError>> {
-        Box::pin(async move { Ok(self.0.connect(broker, identity).await?.named(CLIENT_ID)) })
+        Box::pin(async move { Ok(self.0.connect(broker, identity).await?.named(GROUPS_CLIENT_ID)) })
     }
 }
 
@@ -128,9 +125,20 @@ impl Coordinators<'_> {
         Ok(found)
     }
 
-    /// Sets the positions of one group in a topic.
-    pub(super) async fn set(&self, topic: &Topic, positions: Vec<Position>) -> Result<()> {
+    /// Sets the positions of one group in a topic, and records that as the operator's change. `old`
+    /// has the group's [`Self::positions`].
+    pub(super) async fn set(
+        &self,
+        topic: &Topic,
+        positions: Vec<Position>,
+        old: &BTreeMap<(TopicId, i32), i64>,
+    ) -> Result<()> {
         assert!(!self.cx.order.dry_run, "a dry run writes nothing");
+        let Some(first) = positions.first() else { return Ok(()) };
+        let (name, is_queue) = (first.group.clone(), first.state.is_queue());
+        let moves = Vec::from_iter(positions.iter().map(|one| {
+            (one.partition, old.get(&(topic.id, one.partition)).copied(), one.state.offset().0)
+        }));
         let (mut offsets, mut shares) = (Vec::new(), Vec::new());
         for Position { group, partition, state, .. } in positions {
             match state {
@@ -146,7 +154,10 @@ impl Coordinators<'_> {
                 }
             }
         }
-        groups::set(self.cx, &self.client, &offsets, shares).await
+        groups::set(self.cx, &self.client, &offsets, shares).await?;
+        let moved = Moved { group: &name, is_queue, topic: &topic.name, offsets: moves };
+        self.cx.host.record(&self.cx.operator, &moved);
+        Ok(())
     }
 }
 

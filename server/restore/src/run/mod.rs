@@ -73,7 +73,7 @@ pub(crate) async fn run(
     operator: Operator,
     progress: watch::Sender<Progress>,
 ) -> (Bytes, bool) {
-    let cx = &Context::new(host, memory, order, progress);
+    let cx = &Context::new(host, memory, order, operator, progress);
     let other = async || ownership::runner(&*cx.host.image().await?).filter(|id| *id != cx.node.id);
     let replaced = async {
         loop {
@@ -89,7 +89,7 @@ pub(crate) async fn run(
     }
     let result = tokio::select! {
         broker = replaced => return elsewhere(broker),
-        result = Box::pin(perform(cx, &operator)) => result,
+        result = Box::pin(perform(cx)) => result,
     };
     let mut why = match result {
         Ok(answer) => return (answer, true),
@@ -103,12 +103,12 @@ pub(crate) async fn run(
 }
 
 /// Does what the order says, and returns the answer with its report.
-async fn perform(cx: &Context, operator: &Operator) -> Result<Bytes> {
+async fn perform(cx: &Context) -> Result<Bytes> {
     Ok(match &cx.order.task {
         Task::History(name) => done(&Box::pin(listing::run(cx, name.as_deref())).await?),
         Task::Purge(order) => done(&Box::pin(purge::run(cx, order)).await?),
         Task::Cluster => {
-            Box::pin(restore(cx, operator)).await?;
+            Box::pin(restore(cx)).await?;
             done(&Report { dry_run: cx.order.dry_run, ..cx.report.take() })
         }
         Task::Group(group) => done(&Box::pin(positions::restore(cx, group)).await?),
@@ -125,7 +125,7 @@ pub(crate) fn encode<R: Serialize>(answer: &Answer<R>) -> Bytes {
     serde_json::to_vec(answer).expect("an answer is plain data").into()
 }
 
-async fn restore(cx: &Context, operator: &Operator) -> Result<()> {
+async fn restore(cx: &Context) -> Result<()> {
     if cx.order.verify {
         cx.retry(async || survey::verify(cx).await).await?;
         return Box::pin(audit::history(cx)).await;
@@ -154,7 +154,7 @@ async fn restore(cx: &Context, operator: &Operator) -> Result<()> {
     }
     // What can be foreseen stops the restore before its first write.
     if stage == Stage::New || cx.order.dry_run {
-        let mut plan = plan(cx, operator, &cluster, as_of).await?;
+        let mut plan = plan(cx, &cluster, as_of).await?;
         survey::check(cx, &mut plan.topics).await?;
         if cx.order.dry_run {
             plan.defaults.pin(&mut plan.topics, &image, &mut cx.report.borrow_mut());
@@ -165,7 +165,7 @@ async fn restore(cx: &Context, operator: &Operator) -> Result<()> {
         check_owner(cx, &survey::cluster(cx).await?)?;
         metadata::close(cx, ownership::marker(&cluster.owner, as_of)).await?;
     }
-    Box::pin(write(cx, operator, as_of)).await
+    Box::pin(write(cx, as_of)).await
 }
 
 /// Answers for a cluster that serves, and owns the store.
@@ -194,7 +194,6 @@ fn check_owner(cx: &Context, cluster: &ClusterObject) -> Result<()> {
 
 async fn plan(
     cx: &Context,
-    operator: &Operator,
     cluster: &ClusterObject,
     as_of: Option<Timestamp>,
 ) -> Result<Plan> {
@@ -225,7 +224,7 @@ async fn plan(
         let report = &mut *cx.report.borrow_mut();
         // No revoked user returns, and no producer id is used twice.
         let last = Settings { old: &newest.snapshot, new: &image };
-        let acls = last.acls(cx.node.policy.as_deref(), operator, random(), report);
+        let acls = last.acls(cx.node.policy.as_deref(), &cx.operator, random(), report);
         let mut records = acls.map_err(Error::Final)?;
         records.extend(last.users(report));
         records.extend(both.configs(to.brokers, report));
@@ -247,13 +246,13 @@ async fn plan(
 }
 
 /// Restores a closed cluster.
-async fn write(cx: &Context, operator: &Operator, as_of: Option<Timestamp>) -> Result<()> {
+async fn write(cx: &Context, as_of: Option<Timestamp>) -> Result<()> {
     let image = cx.image().await?;
     let owner = tiered::owner(&image).unwrap_or_default();
     fence::take_cluster(cx, owner).await?;
     journal::write(cx).await?;
     let Plan { topics, to, defaults, settings, mirrors, when, later } =
-        plan(cx, operator, &survey::cluster(cx).await?, as_of).await?;
+        plan(cx, &survey::cluster(cx).await?, as_of).await?;
     journal::write(cx).await?;
     if let Some(time) = as_of {
         as_of::announce(cx, to.generation, time).await?;

@@ -150,7 +150,8 @@ pub(super) async fn give(
         let Some(first) = own.first() else { return Ok(None) };
         let mut result = check_free(&group, first, listed.get(&*group));
         if let Some(topic) = topic.filter(|_| result.is_ok() && !cx.order.dry_run) {
-            result = coordinators.set(topic, own).await;
+            // No group has had a position in the new topic.
+            result = coordinators.set(topic, own, &BTreeMap::new()).await;
         }
         if let Err(Error::Final(why) | Error::Refused(why) | Error::Transient(why)) = &result {
             let name = topic.map_or("TOPIC", |topic| &*topic.name);
@@ -207,7 +208,8 @@ pub(super) async fn restore(cx: &Context, order: &GroupOrder) -> Result<GroupRes
             None => _ = report.lost.insert(gone(&one)),
         }
     }
-    let (mut present, mut changes) = (coordinators.positions(group, is_queue).await?, Vec::new());
+    let old = coordinators.positions(group, is_queue).await?;
+    let (mut present, mut changes) = (old.clone(), Vec::new());
     for (name, mut own) in placed {
         let topic = image.topic(name).expect("the image has it");
         own.retain(|one| time.is_some() || !present.contains_key(&(topic.id, one.partition)));
@@ -224,7 +226,7 @@ pub(super) async fn restore(cx: &Context, order: &GroupOrder) -> Result<GroupRes
     }
     cx.step("restoring the group", report.partitions.len() as u64);
     for (topic, own) in changes.into_iter().filter(|_| !dry_run) {
-        coordinators.set(topic, own).await?;
+        coordinators.set(topic, own, &old).await?;
     }
     report.lost.extend(cx.report.take().lost);
     Ok(report)
