@@ -140,6 +140,20 @@ def test_a_stock_admin_client(shared):
     ], "the values")
 
 
+def test_the_resets_of_admins_are_listed(shared):
+    node, count = shared.plain, 12
+    run(node, "topic create admins --partitions=1")
+    fill(node, "admins", range(count))
+    client, console = admin.AdminClient(node.kafka_config()), Console.of(node)
+    named = admin.AdminClient(node.kafka_config() | {"client.id": "adminclient-1"})
+    for offset in range(count):
+        set_offset(client, "by-librdkafka", "admins", offset)
+        console.values("group", "reset", "--topic=admins", f"--to={offset}", "by-console")
+        set_offset(named, "by-java-id", "admins", offset)
+    for group, listed in (("by-librdkafka", 10), ("by-console", count), ("by-java-id", count)):
+        expect([new for _, new in moves(node, group)], [*map(str, range(listed))], group)
+
+
 def test_what_clients_do_all_day_does_not_flood(shared):
     node, count = shared.plain, 40
     run(node, "topic create day --partitions=1", "topic create app-x-repartition --partitions=1")
@@ -156,7 +170,8 @@ def test_what_clients_do_all_day_does_not_flood(shared):
             reader.commit(reader.poll(60), asynchronous=False)
             bare.commit(offsets=[TopicPartition("day", 0, offset)], asynchronous=False)
         expect(moves(node, "assigned"), [], "the commits behind records that were read")
-        expect(moves(node, "bare"), [(None, "0"), ("0", "1"), ("1", "2")], "those without epochs")
+        first = [(None, "0"), *((str(offset), str(offset + 1)) for offset in range(9))]
+        expect(moves(node, "bare"), first, "those without epochs")
         reader.commit(offsets=[TopicPartition("day", 0, 5)], asynchronous=False)
     client = admin.AdminClient(node.kafka_config())
     set_offset(client, "assigned", "day", 30)

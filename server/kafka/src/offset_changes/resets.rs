@@ -4,11 +4,13 @@
 //! consumer commits again and again, moves forward, and usually knows the leader epoch of what it
 //! has read. `docs/changes.md` states the rules.
 
+use std::hash::Hash;
 use std::ops::Range;
 use std::sync::{Arc, LazyLock};
 
 use corelog_core::group::redrive;
 use corelog_core::group::request::{CommitOffset, CommitRequest, GroupError};
+use corelog_core::id::Instant;
 use corelog_core::metadata::changes::Action;
 
 use super::OldOffsets;
@@ -22,16 +24,44 @@ use crate::streaks::{Progress, Streaks};
 /// a group.
 const COMMANDS: [&str; 2] = ["corelog-cli", "corelog-console"];
 
-/// Of a connection's streak of commits, so many are compared with the old offsets.
-const COMPARED: u32 = 3;
+/// The start of the default client id of Java's admin client, and so of Kafka's tools. librdkafka's
+/// admin client has the same default as its consumer.
+const JAVA_ADMIN: &str = "adminclient-";
 
 /// Of a client's streak of moves in one direction, so many are listed. This bounds a consumer that
 /// reconnects for each commit, or reads the same records in a loop.
 const LISTED_SKIPS: u32 = 10;
-const LISTED_REWINDS: u32 = 100;
+const LISTED_RESETS: u32 = 100;
+
+/// The same for all client ids of a host together. Java numbers those of a process's consumers.
+const LISTED_OF_HOST: u32 = 200;
+
+/// Of a connection's streak of commits, so many are compared with the old offsets.
+const COMPARED: u32 = LISTED_SKIPS;
 
 static COMMITS: LazyLock<Streaks> = LazyLock::new(|| Streaks::new(120_000));
 static MOVES: LazyLock<Streaks> = LazyLock::new(|| Streaks::new(3_600_000));
+
+/// What its client id says about the sender of a commit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Sender {
+    Command,
+    /// It is no consumer, but may be a program that copies offsets all day.
+    Admin,
+    Unknown,
+}
+
+impl Sender {
+    fn of(client_id: &str) -> Sender {
+        if COMMANDS.contains(&client_id) {
+            Sender::Command
+        } else if client_id.starts_with(JAVA_ADMIN) {
+            Sender::Admin
+        } else {
+            Sender::Unknown
+        }
+    }
+}
 
 /// What a commit does to one partition.
 #[derive(Clone, Copy, Debug)]
@@ -82,9 +112,9 @@ impl Resets {
     /// To be called before the commit. A member's commit costs one comparison, and a consumer's
     /// with `assign()` one access to a table for each topic.
     pub(crate) async fn find(call: &Call, commit: &CommitRequest, all: &[CommitOffset]) -> Resets {
-        let (group, is_command) = (commit.group.as_str(), COMMANDS.contains(&&*call.client_id));
+        let (group, sender) = (commit.group.as_str(), Sender::of(&call.client_id));
         let is_member = commit.generation.0 >= 0 || commit.instance.is_some();
-        let is_bookmark = is_command && group.ends_with(redrive::SUFFIX);
+        let is_bookmark = sender == Sender::Command && group.ends_with(redrive::SUFFIX);
         if is_member || is_bookmark || is_copier(call) || super::is_restore(call) {
             return Resets::default();
         }
@@ -96,7 +126,7 @@ impl Resets {
             let key = (call.client.peer, group, &offsets[0].topic, offsets[0].partition);
             let now = call.broker.shard.instant();
             if kept < OldOffsets::MOST
-                && (is_command || COMMITS.add(key, progress(offsets), now) <= COMPARED)
+                && (sender != Sender::Unknown || COMMITS.add(key, progress(offsets), now) <= COMPARED)
             {
                 kept += offsets.len();
                 let (topic, moves) = (offsets[0].topic.clone(), moves(call, group, offsets).await);
@@ -114,12 +144,14 @@ impl Resets {
         if self.0.is_empty() {
             return;
         }
-        let mut batch = ChangeBatch::new(call);
+        let (mut batch, principal) = (ChangeBatch::new(call), call.client.principal());
+        let client = ((principal.as_str(), call.client.peer.ip()), &*call.client_id);
         for Candidate { topic, places, moves } in self.0 {
             call.broker.shard.yield_if_needed().await;
             let done = moves.into_iter().zip(&results[places]).filter(|(_, it)| it.is_ok());
             let moves = Vec::from_iter(done.map(|(one, _)| one));
-            if direction(&moves).is_some_and(|it| is_listed(call, (group, &topic), it)) {
+            let now = call.broker.shard.instant();
+            if direction(&moves).is_some_and(|it| is_listed(&MOVES, client, (group, &topic), it, now)) {
                 let field =
                     |one: &Move| super::field(&topic, one.partition, one.old, Some(one.new));
                 let fields = moves.iter().filter(|one| one.old != Some(one.new)).map(field);
@@ -158,17 +190,25 @@ async fn moves(call: &Call, group: &str, offsets: &[CommitOffset]) -> Vec<Move> 
     offsets.iter().map(of).collect()
 }
 
-fn is_listed(call: &Call, offsets: (&str, &str), direction: Direction) -> bool {
-    let most = match direction {
-        _ if COMMANDS.contains(&&*call.client_id) => return true,
-        Direction::Read => return false,
-        Direction::Skip => LISTED_SKIPS,
-        Direction::Rewind => LISTED_REWINDS,
+/// Counts a move of a group in a topic by a client id of a host. Returns whether it is listed.
+fn is_listed(
+    streaks: &Streaks,
+    (host, client_id): (impl Hash, &str),
+    offsets: (&str, &str),
+    direction: Direction,
+    now: Instant,
+) -> bool {
+    let sender = Sender::of(client_id);
+    let most = match (sender, direction) {
+        (Sender::Command, _) => return true,
+        (Sender::Admin, _) | (Sender::Unknown, Direction::Rewind) => LISTED_RESETS,
+        (Sender::Unknown, Direction::Skip) => LISTED_SKIPS,
+        (Sender::Unknown, Direction::Read) => return false,
     };
-    let principal = call.client.principal();
-    let client = (principal.as_str(), call.client.peer.ip(), &call.client_id);
-    MOVES.add((client, offsets, direction), Progress::default(), call.broker.shard.instant())
-        <= most
+    let count = |id: Option<&str>| {
+        streaks.add((&host, sender, id, offsets, direction), Progress::default(), now)
+    };
+    count(Some(client_id)) <= most && count(None) <= LISTED_OF_HOST
 }
 
 #[cfg(test)]
@@ -191,6 +231,32 @@ mod tests {
         ] {
             let of = |&(old, new, has_epoch)| Move { partition: 0, old, new, has_epoch };
             assert_eq!(direction(&Vec::from_iter(moves.iter().map(of))), expected, "{moves:?}");
+        }
+    }
+
+    #[test]
+    fn tools_are_listed_and_no_consumer_floods() {
+        use Direction::{Read, Rewind, Skip};
+        let (streaks, now) = (Streaks::new(3_600_000), Instant(0));
+        let is_kept =
+            |id: &str, direction| is_listed(&streaks, ("host", id), ("g", "t"), direction, now);
+        // All share a host, so the floods of earlier rows must not hide the later ones.
+        for (id, direction, listed) in [
+            ("rdkafka", Read, 0),
+            ("rdkafka", Skip, 10),
+            ("other", Skip, 10),
+            ("rdkafka", Rewind, 100),
+            ("consumer-g-#", Read, 0),
+            ("consumer-g-#", Skip, 180),
+            ("adminclient-1", Read, 100),
+            ("adminclient-1", Skip, 100),
+            ("adminclient-#", Rewind, 200),
+            ("corelog-cli", Skip, 300),
+            ("corelog-console", Read, 300),
+        ] {
+            let ids = (0..300).map(|nth| id.replace('#', &nth.to_string()));
+            let kept = ids.filter(|id| is_kept(id, direction)).count();
+            assert_eq!(kept, listed, "{id} {direction:?}");
         }
     }
 }
