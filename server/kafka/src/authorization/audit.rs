@@ -123,11 +123,7 @@ pub(super) fn recorded(author: &Author, change: &Change) {
     log_change((&author.principal, &author.host, &author.api), &change.summary, &change.fields);
 }
 
-fn log_change(
-    (principal, host, api): (&str, &dyn Display, &str),
-    change: &str,
-    fields: &[Field],
-) {
+fn log_change((principal, host, api): (&str, &dyn Display, &str), change: &str, fields: &[Field]) {
     let Some(suppressed) = CHANGE_LIMIT.admit(principal, Instant::now()) else { return };
     let mut values = String::new();
     for field in fields {

@@ -126,7 +126,8 @@ impl Resets {
             let key = (call.client.peer, group, &offsets[0].topic, offsets[0].partition);
             let now = call.broker.shard.instant();
             if kept < OldOffsets::MOST
-                && (sender != Sender::Unknown || COMMITS.add(key, progress(offsets), now) <= COMPARED)
+                && (sender != Sender::Unknown
+                    || COMMITS.add(key, progress(offsets), now) <= COMPARED)
             {
                 kept += offsets.len();
                 let (topic, moves) = (offsets[0].topic.clone(), moves(call, group, offsets).await);
@@ -151,7 +152,9 @@ impl Resets {
             let done = moves.into_iter().zip(&results[places]).filter(|(_, it)| it.is_ok());
             let moves = Vec::from_iter(done.map(|(one, _)| one));
             let now = call.broker.shard.instant();
-            if direction(&moves).is_some_and(|it| is_listed(&MOVES, client, (group, &topic), it, now)) {
+            if direction(&moves)
+                .is_some_and(|it| is_listed(&MOVES, client, (group, &topic), it, now))
+            {
                 let field =
                     |one: &Move| super::field(&topic, one.partition, one.old, Some(one.new));
                 let fields = moves.iter().filter(|one| one.old != Some(one.new)).map(field);

@@ -192,11 +192,7 @@ fn check_owner(cx: &Context, cluster: &ClusterObject) -> Result<()> {
     Ok(())
 }
 
-async fn plan(
-    cx: &Context,
-    cluster: &ClusterObject,
-    as_of: Option<Timestamp>,
-) -> Result<Plan> {
+async fn plan(cx: &Context, cluster: &ClusterObject, as_of: Option<Timestamp>) -> Result<Plan> {
     let (image, newest) = (cx.image().await?, survey::metadata(cx, cluster).await?);
     let is_taken = tiered::owner(&image) == Some(&*cluster.owner);
     let to = Destination {
