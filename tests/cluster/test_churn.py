@@ -20,6 +20,7 @@ from confluent_kafka import AcknowledgeType, Consumer, Producer, ShareConsumer
 from tests.clients.suite.report import say, side_by_side
 
 from .admin import PATIENCE_S, Admin, ask, connect, require, until
+from .commands import corelog
 from .growing import SingleNode
 from .launch import ARRANGEMENTS
 from .nodes import Node, scrape
@@ -220,6 +221,8 @@ def read_all(group: str, topic: str, poll: Callable[[], list[Any]]) -> None:
 
 
 def level_off(stage: Stage, minutes: float) -> None:
+    # Only a dynamic config caps this list, which would otherwise grow throughout the run.
+    corelog(stage, "config set broker all changes.retention.bytes=64KiB")
     churn, nodes = Churn(stage.admin), stage.admin.running()
     periods: dict[Node, list[Sample]] = {node: [] for node in nodes}
     began = time.monotonic()
