@@ -67,6 +67,10 @@ def settings():
             yield record("config", resourceType=kind, resourceName="1", name=key, value=value)
         yield record("client_quota", entity=[dict(entityType="user", entityName=None)], key=key,
                      value=1.5, remove=value is None)
+    # Pages of the list of changes, which Kafka must keep as configs of an unknown resource.
+    for key, value in (("1000.7", "1 a"), ("2000.9", "1 b"), ("1000.7", None), ("cut", "1000")):
+        yield record("config", resourceType=0, resourceName="corelog.changes.topic", name=key,
+                     value=value)
 
 
 ALL = [
