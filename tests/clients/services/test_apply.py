@@ -163,6 +163,48 @@ def test_apache_kafka(binary, tmp_path, acls):
         round_trip(node, TOPICS + REST + acls)
 
 
+def test_json_and_files_as_people_save_them(site, tmp_path):
+    node, file = site.plain, tmp_path / "cluster.toml"
+    topic = '[[topic]]\nname = "t"\npartitions = 2\nconfigs.retention.ms = "3d"\n'
+    quota = '[[quota]]\nuser = "jörg"\nproducer_byte_rate = "1MiB"\n# end\n'
+    text = topic + quota
+    file.write_bytes(text.encode())
+    planned = json.loads(run(node, "apply", file, "--dry-run", "-ojson", code=DRIFT).stdout)
+    changes = {one["kind"]: one for one in planned["changes"]}
+    expect({kind: (one["action"], one["line"]) for kind, one in changes.items()},
+           {"topics": ("create", 1), "quotas": ("create", 5)}, "the planned changes")
+    expect({one["name"]: (one["old"], one["new"]) for one in changes["topics"]["values"]},
+           {"partitions": (None, "2"), "retention.ms": (None, "3d")}, "the topic's values")
+    expect(ask(node, "apply", file)["changes"], planned["changes"], "the changes that were made")
+    expect(ask(node, "apply", file)["changes"], [], "those of a second run")
+    exported = ask(node, "export")
+    found = tomllib.loads(exported["text"])
+    expect([exported["topics"], exported["quotas"]], [found["topic"], found["quota"]], "the JSON")
+    expect([one["user"] for one in exported["quotas"]], ["jörg"], "the users")
+
+    # With --prune, an entry that is lost or misread is a difference.
+    check = ("apply", file, "--prune", "--kind=topics,quotas", "--dry-run")
+    windows = text.replace("\n", "\r\n")
+    for name, content in {
+        "CRLF with a byte order mark": windows.encode("utf-8-sig"),
+        "CR": text.replace("\n", "\r").encode(),
+        "mixed line ends": text.replace("\n", "\r\n", 2).encode(),
+        "UTF-16 of PowerShell": windows.encode("utf-16"),
+        "big-endian UTF-16": f"\ufeff{text}".encode("utf-16-be"),
+        "UTF-16 without a mark": text.encode("utf-16-le"),
+        "two files with a mark each": topic.encode("utf-8-sig") + quota.encode("utf-8-sig"),
+        "no last line end": text.rstrip().encode(),
+        "blanks and empty lines": f"\n{text}".replace("\n", " \t\n\n\t").encode(),
+        "single quotes, no spaces": text.replace('"', "'").replace(" = ", "=").encode(),
+    }.items():
+        file.write_bytes(content)
+        done = node.attempt(*check)
+        expect((done.returncode, done.stdout), (0, MATCHES), f"{name}: {done.stderr}")
+    file.write_bytes(text.encode("cp1252"))
+    refusal = run(node, *check, code=REFUSED).stderr
+    assert "UTF-8" in refusal and "line 6" in refusal, refusal
+
+
 def test_guards_of_pruning(site, tmp_path):
     node, file = site.plain, tmp_path / "cluster.toml"
     assert "standard input:14: ACLs cannot" in apply(node, TOPICS + ACLS, code=REFUSED).stderr

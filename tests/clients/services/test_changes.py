@@ -256,6 +256,26 @@ def test_a_user_sees_what_it_could_describe(shared):
     node.await_log("audit: changed", "User:admin", "set offsets of group team for p", "p-0")
 
 
+def test_acls_and_the_configs_of_groups_and_brokers(shared):
+    node, timeout = shared.secured, "consumer.session.timeout.ms"
+    run(node, f"config set group tuned {timeout}=50000", f"config set group tuned {timeout}=55000",
+        "config set broker all log.retention.ms=1h",
+        "config set broker all --unset=log.retention.ms")
+    expect(history(node, "--kind=broker-config"),
+           [("broker-config", "altered", {"log.retention.ms": pair})
+            for pair in ((None, HOUR), (HOUR, None))], "the brokers' default")
+    own = ("--resource=tuned", "--kind=group-config")
+    node.allow("erin", "--group=tuned", "--operation=describe")
+    expect(changes(node, *own, user="erin"), [], "the configs, with only Describe")
+    node.allow("erin", "--group=tuned", "--operation=describe-configs")
+    expect([values(one) for one in changes(node, *own, user="erin")],
+           [{timeout: (None, "50000")}, {timeout: ("50000", "55000")}], "the group's configs")
+    run(node, "acl remove --principal=erin --yes")
+    found = changes(node, "--resource=tuned", "--kind=acl")
+    expect([(one["action"], values(one)["principal"]) for one in found],
+           2 * [("created", (None, "User:erin"))] + 2 * [("deleted", ("User:erin", None))], "ACLs")
+
+
 def test_secrets_never_appear(shared):
     source, pki = shared.secured, shared.pki
     node = shared.node("secrets", lambda node: {
@@ -308,6 +328,9 @@ def test_kafkas_tools_reset_offsets_and_create_a_token(site):
     [hmac] = [it.split()[1] for it in printed.splitlines() if it.startswith(token["resource"])]
     shown = json.dumps(changes(node)) + node.logged()
     assert len(hmac) > 40 and hmac not in shown and "pepper" not in shown, (hmac, shown)
+    expect(changes(node, "--kind=token", user="alice"), [], "the tokens without a right")
+    node.allow("alice", f"--delegation-token={token['resource']}", "--operation=describe")
+    expect(changes(node, "--kind=token", user="alice"), [token], "those with Describe")
 
 
 def test_a_move_between_directories(site):

@@ -94,6 +94,8 @@ def test_habits(site):
     assert confluent_kafka.libversion()[0] in one["version"], one
     assert one["open_connections"] > 0 and one["batch_bytes"] > 1000, one
     expect(list(by_id(node, "--group", "eager-group")), ["eager"], "the members of a group")
+    for address, wanted in (("127.0.0.1", ["good"]), ("127.0.0.9", [])):
+        expect(list(by_id(node, "--client-id", "good", "--address", address)), wanted, address)
     text = node.cli("client", "list")
     for words in ("hammer of User:ANONYMOUS at 127.0.0.1", "linger.ms", "commits for each record"):
         assert words in text, text

@@ -139,6 +139,20 @@ def test_a_kafka_client_has_the_rights_of_its_groups(nodes, provider, name, topi
     expect(found, (is_allowed, not is_allowed), done.stderr)
 
 
+def test_explain_agrees_with_the_brokers(nodes):
+    question = ("acl", "explain", "temp", "write", "topic:shop-wages", "-o", "json")
+    for groups, code, others in (
+        ([], 10, ["Group:shop"]),
+        (["Group:shop"], 0, ["Group:temps"]),
+        (["Group:shop", "Group:temps"], 10, []),
+    ):
+        done = nodes[1].attempt(*question, *(f"--member-of={group}" for group in groups))
+        expect(done.returncode, code, f"the exit code for {groups}: {done.stderr}")
+        found = json.loads(done.stdout)
+        expect((found["allowed"], found["groups"], found["other_groups"]),
+               (code == 0, groups, others), "the explanation")
+
+
 def test_the_services_act_with_the_groups_on_every_node(nodes, provider):
     eventually(lambda: nodes[1].registry.get("/subjects").status, 200, "the registry's start")
     records = {"records": [{"value": 1, "partition": index} for index in range(3)]}

@@ -11,6 +11,7 @@ import pytest
 from confluent_kafka import Consumer, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from tests.clients.services.nodes import PATIENT
 from tests.clients.services.test_queues import ask, dead_letters, fields, fill, queue, work
 from tests.clients.services.test_validation import NO_SERVICES
 from tests.clients.suite.report import eventually, expect
@@ -232,3 +233,25 @@ def test_groups_show_their_pace(site):
     for user, trend in (("alice", "stalled"), ("bob", None)):
         found = json.loads(node.cli("group", "describe", "stuck", "-o", "json", user=user))["pace"]
         expect(found and found["trend"], trend, f"the trend for {user}")
+
+
+def test_a_pace_covers_the_partitions_of_all_brokers(site):
+    """The groups have one coordinator, so two of them read only from other brokers."""
+    settings = PATIENT | NO_SERVICES | {"offsets.topic.num.partitions": 1}
+    nodes = site.new_cluster("spread", settings, is_secured=False)
+    names, admin = ["at-1", "at-2", "at-3"], AdminClient(nodes[0].kafka_config())
+    new = [NewTopic(name, 1, replica_assignment=[[at + 1]], config={"min.insync.replicas": "1"})
+           for at, name in enumerate(names)]
+    for created in admin.create_topics(new).values():
+        created.result()
+    for name in names:
+        fill(nodes[0], name, ["x"])
+        nodes[0].cli("group", "reset", f"of-{name}", "--topic", name, "--to", "earliest")
+
+    def trends():
+        time.sleep(2)
+        paces = [ask(node, "group", "describe", f"of-{name}")["pace"]
+                 for node, name in zip(nodes, names[1:] + names[:1], strict=True)]
+        return [pace and pace["trend"] for pace in paces]
+
+    eventually(trends, 3 * ["stalled"], "the trends", wait_s=120)
