@@ -45,6 +45,13 @@ CORELOG_ONLY = {
                   ("Alter", "Cluster"), ("AlterConfigs", "Cluster"), ("ClusterAction", "Cluster"),
                   ("DescribeConfigs", "Cluster"))
 }
+# For the list of changes and a node's part of a bundle. The tests of those two cover them.
+CORELOG_ONLY |= {
+    ("DescribeLogDirs", ("DescribeConfigs", "Topic")),
+    ("DescribeLogDirs", ("DescribeConfigs", "Group")),
+    ("DescribeLogDirs", ("Describe", "DelegationToken")),
+    ("DescribeConfigs", ("Alter", "Cluster")),
+}
 # For a group's dead-letter topic, which Kafka does not check. The tests of redrives cover it.
 CORELOG_ONLY |= {(api, ("Write", "Topic")) for api in ("AlterConfigs", "IncrementalAlterConfigs")}
 # They decide whether internal topics are created, which only a status's wording shows at once.
