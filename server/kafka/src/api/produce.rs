@@ -92,7 +92,7 @@ impl Dispatch for ProduceRequest {
         let id = request.transactional_id.as_deref();
         let refused = transactional_appends::decide(&call, id, &mut appends);
         if !refused.is_empty() {
-            draft.leave_out(&call, refused);
+            draft.leave_out(&call, refused).await;
         }
         if appends.is_empty() {
             return Ok(Box::pin(async move { respond(call, &mut draft, acks).await }));
@@ -353,9 +353,10 @@ impl ProduceDraft {
     }
 
     /// Answers appends that are refused after all; their places are ascending.
-    fn leave_out(&mut self, call: &Call, refused: Vec<(usize, ApiError)>) {
+    async fn leave_out(&mut self, call: &Call, refused: Vec<(usize, ApiError)>) {
         let mut left_out = Vec::with_capacity(refused.len());
         for (place, error) in refused {
+            call.broker.shard.yield_if_needed().await;
             let (topic, partition, batch, _) = self.places[place];
             call.meter.failed(Some(batch.topic), error.code);
             let answer = &mut self.response.responses[topic].partition_responses[partition];
