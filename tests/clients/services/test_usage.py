@@ -62,6 +62,8 @@ def test_uses_are_told_from_looks(site):
     node.cli("group", "reset", "g", "--topic", "written", "--to", "earliest")
     assert ask(node, "group", "describe", "g")["partitions"][0]["lag_seconds"] > 0
     node.cli("group", "list", "--lag")
+    clients = ask(node, "client", "list", "--topic", "written", "--nodes")["clients"]
+    expect({one["topics"][0]["last_read_ms"] for one in clients}, {None}, "reads of its clients")
     consumer = Consumer(node.kafka_config() | {"group.id": "waiting", "fetch.wait.max.ms": 100})
     with contextlib.closing(consumer):
         consumer.subscribe(["polled"])

@@ -201,6 +201,7 @@ async fn draft(
     };
     let mut parts = Vec::new();
     let (image, version) = (call.broker.image(), call.header.version);
+    call.meter.consumes(is_use(version, request, &draft.reader));
     // A follower needs ClusterAction, and no right on the topics.
     let is_broker =
         replica_id::is_from_broker(version, request).then(|| call.allows_cluster_action());
@@ -212,9 +213,7 @@ async fn draft(
             Some(false) => Err(ErrorCode::TopicAuthorizationFailed),
             None => call.authorized(Operation::Read, found, &wanted.topic),
         };
-        if let (Ok(topic), true) = (topic, is_use(version, request, &draft.reader)) {
-            call.meter.uses(topic.id, Use::Read);
-        }
+        topic.iter().for_each(|topic| call.meter.uses(topic.id, Use::Read));
         draft.is_urgent |= topic == Err(ErrorCode::InconsistentTopicId);
         let mut partitions = Vec::with_capacity(wanted.partitions.len());
         for partition in &wanted.partitions {

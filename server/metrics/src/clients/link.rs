@@ -35,7 +35,8 @@ struct Conduct {
     opened: Instant,
     /// Whether a client has counted it as opened.
     is_counted: bool,
-    has_moved_records: bool,
+    /// Its produces and fetches, without probes.
+    record_requests: u64,
     records_in: u64,
     last_produce: Option<Instant>,
     last_commit: Option<Instant>,
@@ -75,8 +76,8 @@ impl Link {
 
     pub fn close(&mut self, roster: &mut Roster, now: Instant) {
         let Some(entry) = self.entry.take() else { return };
-        let Conduct { opened, has_moved_records, records_in, .. } = self.conduct;
-        if has_moved_records && records_in < BRIEF_RECORDS && now.ms_since(opened) < BRIEF_MS {
+        let Conduct { opened, record_requests, records_in, .. } = self.conduct;
+        if record_requests > 0 && records_in < BRIEF_RECORDS && now.ms_since(opened) < BRIEF_MS {
             entry.borrow_mut().count(now, |counts| counts.brief_connections += 1);
         }
         roster.leave(entry, now);
@@ -108,12 +109,22 @@ impl Link {
     /// A request begins. Returns whether it is rapid: a Produce that follows another at once.
     pub fn request(&mut self, api: ApiKey, now: Instant) -> bool {
         let conduct = &mut self.conduct;
-        conduct.has_moved_records |=
-            matches!(api, ApiKey::Produce | ApiKey::Fetch | ApiKey::ShareFetch);
+        conduct.record_requests +=
+            u64::from(matches!(api, ApiKey::Produce | ApiKey::Fetch | ApiKey::ShareFetch));
         let is_rapid = api == ApiKey::Produce
             && is_within(conduct.last_produce.replace(now), now, TINY_GAP_MS);
         self.with_entry(|entry| entry.request(now));
         is_rapid
+    }
+
+    /// A fetch that has begun turns out to be no consumer's.
+    pub fn probes(&mut self) {
+        self.conduct.record_requests = self.conduct.record_requests.saturating_sub(1);
+    }
+
+    /// Such a fetch was sent so many bytes. They are load, but no read of a topic.
+    pub fn probed(&self, now: Instant, bytes: u64) {
+        self.with_entry(|entry| entry.count(now, |counts| counts.bytes_out += bytes.cast_signed()));
     }
 
     /// A batch of a producer was acknowledged. Later requests may have begun since its own.

@@ -131,6 +131,25 @@ fn a_brief_connection_has_moved_few_records_and_closed_soon() {
 }
 
 #[test]
+fn a_probe_is_load_but_neither_a_read_nor_a_reconnect() {
+    for also_reads in [false, true] {
+        let mut roster = Roster::default();
+        let mut link = connect(&mut roster, "c", ms(0));
+        if also_reads {
+            link.request(ApiKey::Fetch, ms(0));
+            link.fetched(ms(0), topic(1), 0);
+        }
+        link.request(ApiKey::Fetch, ms(0));
+        link.probes();
+        link.probed(ms(0), 70);
+        link.close(&mut roster, ms(1));
+        let ClientRow { recent, topics, .. } = only_row(&roster, ms(1));
+        assert_eq!((recent.bytes_out, recent.brief_connections), (70, i64::from(also_reads)));
+        assert_eq!(topics.len(), usize::from(also_reads));
+    }
+}
+
+#[test]
 fn a_tiny_batch_has_few_records_and_bytes_and_follows_at_once() {
     for (gap_ms, records, bytes, expected) in
         [(1, 1, 100, 9), (10, 1, 100, 0), (1, 3, 100, 0), (1, 1, 2_000, 0)]

@@ -100,7 +100,8 @@ impl ConnectionMeter {
             link.identify(&mut counters.roster.borrow_mut(), Arc::new(key()), began);
         }
         let is_rapid = link.request(api, began);
-        RequestMeter { began, counters, client, link: self.link.clone(), is_rapid, api }
+        let is_probe = Cell::new(false);
+        RequestMeter { began, counters, client, link: self.link.clone(), is_rapid, is_probe, api }
     }
 }
 
@@ -135,6 +136,7 @@ pub struct RequestMeter {
     client: SharedCounts,
     link: Rc<RefCell<Link>>,
     is_rapid: bool,
+    is_probe: Cell<bool>,
     api: ApiKey,
     began: Instant,
 }
@@ -152,9 +154,19 @@ impl RequestMeter {
         QueueMeter(self)
     }
 
+    /// A fetch says whether it is a consumer's. If not, it only looks at its logs or copies them,
+    /// which is no use of their topics, and makes its client no reader.
+    pub fn consumes(&self, is_consumer: bool) {
+        if !is_consumer && !self.is_probe.replace(true) {
+            self.link.borrow_mut().probes();
+        }
+    }
+
     /// The client may use the topic, and sets about it.
     pub fn uses(&self, topic: TopicId, kind: Use) {
-        self.counters.marker.set(topic, kind);
+        if !self.is_probe.get() {
+            self.counters.marker.set(topic, kind);
+        }
     }
 
     /// A batch was acknowledged.
@@ -175,7 +187,10 @@ impl RequestMeter {
     /// So many bytes were read of a partition.
     pub fn fetched(&self, topic: TopicId, bytes_out: u64) {
         self.add(Some(topic), Counts { bytes_out, reads: 1, ..Counts::default() });
-        self.link.borrow().fetched(self.began, topic, bytes_out);
+        match self.is_probe.get() {
+            true => self.link.borrow().probed(self.began, bytes_out),
+            false => self.link.borrow().fetched(self.began, topic, bytes_out),
+        }
     }
 
     /// A share fetch has found no records in a partition.
@@ -243,7 +258,8 @@ impl RequestMeter {
             _ => Counts { reads: 1, failed_reads: 1, ..Counts::default() },
         };
         self.add(topic, more);
-        self.link.borrow().failed(self.began, self.api, topic, error);
+        let used = topic.filter(|_| !self.is_probe.get());
+        self.link.borrow().failed(self.began, self.api, used, error);
     }
 
     /// A batch is refused because a record names no schema of the topic's subject.
