@@ -104,8 +104,8 @@ fn read_request(places: &[Place], logs: &[Progress]) -> Option<FetchRequest> {
         .zip(logs)
         .filter_map(|(place, log)| Some((place, log.as_ref().ok()?.1.offset()?, READ_BYTES)));
     let (topics, max_bytes) = (place::fetch_topics(wanted), READ_BYTES as i32);
-    let request =
-        FetchRequest { topics, max_bytes, min_bytes: 1, max_wait_ms: 500, ..Default::default() };
+    let probe = FetchRequest { is_probe: true, ..Default::default() };
+    let request = FetchRequest { topics, max_bytes, min_bytes: 1, max_wait_ms: 500, ..probe };
     (!request.topics.is_empty()).then_some(request)
 }
 

@@ -164,7 +164,8 @@ async fn read<F: Future>(
     let mut connection = client.dedicated(Target::Leader(&place.topic, place.index)).await?;
     let topics = place::fetch_topics([(place, offset, bytes)]);
     let max_wait_ms = patience::LONGEST_MS;
-    let request = FetchRequest { topics, min_bytes: 1, max_wait_ms, ..Default::default() };
+    let request =
+        FetchRequest { topics, min_bytes: 1, max_wait_ms, is_probe: true, ..Default::default() };
     let version = connection.version::<FetchRequest>()?.min(FETCH_BY_NAME);
     let (response, admitted) = connection.call_admitted(&request, version, admit).await?;
     let answer = response.responses.first().and_then(|topic| topic.partitions.first());

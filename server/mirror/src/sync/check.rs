@@ -163,7 +163,8 @@ async fn unreadable(
     cluster: &Cluster,
     topics: &[&str],
 ) -> Result<Vec<String>, Problem> {
-    let (mut request, mut wanted) = (FetchRequest::default(), Wanted::default());
+    let mut request = FetchRequest { is_probe: true, ..Default::default() };
+    let mut wanted = Wanted::default();
     for &name in topics {
         let topic_id = cluster.topics[name].id;
         let partitions = vec![FetchPartition { fetch_offset: i64::MAX, ..Default::default() }];
