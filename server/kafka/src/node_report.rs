@@ -22,7 +22,8 @@ pub(crate) async fn answer(mut call: Call, part: i8) -> Result<Answer, Close> {
     let bytes = response.report.as_ref().map_or(0, |report| report.content.len());
     // The content, and its copy in the frame.
     call.grow(2 * bytes as u64).await;
-    call.respond(response).await
+    // Even a part that counts as quick can be megabytes, which are copied into fresh pages.
+    call.respond_offloaded(move || response).await
 }
 
 pub(crate) async fn response(access: &Access, part: i8) -> DescribeConfigsResponse {

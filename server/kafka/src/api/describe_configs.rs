@@ -58,8 +58,12 @@ impl Handler for DescribeConfigsRequest {
             resource.configuration_keys.as_ref().map_or(0, Vec::len)
         };
         let asked = self.resources.len() + self.resources.iter().map(keys).sum::<usize>();
-        // The lists of a subscription may have thousands of items.
-        let is_long = |resource: &DescribeConfigsResource| resource.resource_type == CLIENT_METRICS;
+        // The lists of a subscription may have thousands of items, and a broker has hundreds of
+        // settings.
+        let is_long = |resource: &DescribeConfigsResource| match resource.resource_type {
+            BROKER => keys(resource) == 0,
+            other => other == CLIENT_METRICS,
+        };
         match asked <= FEW && !self.resources.iter().any(is_long) {
             true => call.respond(describe(&config, &image, &access, &self)).await,
             false => {
