@@ -17,8 +17,8 @@ pub enum Use {
 /// Indexed by [`Use`].
 pub(super) type Marked = BTreeMap<TopicId, [bool; 2]>;
 
-/// Topics whose marks a [`Marker`] remembers.
-const SLOTS: usize = 32;
+/// Topics whose marks a [`Marker`] remembers, in 64 KiB. Busy ones that share a slot take the lock.
+const SLOTS: usize = 1_024;
 
 /// Behind a lock rather than a question, since a shard that stops answers none. Other threads hold
 /// the lock only to swap the map, once in a few seconds.
@@ -46,11 +46,16 @@ impl Marks {
 type Slot = Cell<Option<(TopicId, u64)>>;
 
 /// A shard's way to its marks. A mark that it remembers from this round costs no lock.
-#[derive(Default)]
-pub(crate) struct Marker {
+pub struct Marker {
     marks: Arc<Marks>,
-    /// Indexed by a byte of the topic's random id, and by [`Use`].
-    slots: [[Slot; 2]; SLOTS],
+    /// Indexed by the end of the topic's random id, and by [`Use`].
+    slots: Vec<[Slot; 2]>,
+}
+
+impl Default for Marker {
+    fn default() -> Marker {
+        Marker { marks: Arc::default(), slots: vec![Default::default(); SLOTS] }
+    }
 }
 
 impl Marker {
@@ -59,9 +64,10 @@ impl Marker {
     }
 
     /// A use that is skipped precedes the end of its round, and so the time that the mark gets.
-    pub(crate) fn set(&self, topic: TopicId, kind: Use) {
+    pub fn set(&self, topic: TopicId, kind: Use) {
         let mark = Some((topic, self.marks.round.load(Ordering::SeqCst)));
-        let slot = &self.slots[usize::from(topic.0[15]) % SLOTS][kind as usize];
+        let end = u16::from_be_bytes([topic.0[14], topic.0[15]]);
+        let slot = &self.slots[usize::from(end) % SLOTS][kind as usize];
         if slot.replace(mark) != mark {
             self.marks.lock().entry(topic).or_default()[kind as usize] = true;
         }
@@ -75,7 +81,7 @@ mod tests {
     #[test]
     fn every_round_has_its_own_uses_also_of_topics_that_share_a_slot() {
         let marker = Marker::default();
-        let (one, other) = (TopicId([0; 16]), TopicId([SLOTS as u8; 16]));
+        let (one, other) = (TopicId([0; 16]), TopicId((SLOTS as u128).to_be_bytes()));
         for _ in 0..2 {
             marker.set(other, Use::Write);
             marker.set(one, Use::Write);

@@ -25,9 +25,8 @@ use corelog_security::clock::now_ms;
 use corelog_wire::messages::usage::UsageReport;
 
 use ledger::{Ledger, Moment, Placed};
-pub(crate) use marks::Marker;
 use marks::Marks;
-pub use marks::Use;
+pub use marks::{Marker, Use};
 
 /// Shared by all threads. A shard only calls [`Marker::set`], since the rest takes time.
 #[derive(Default)]
