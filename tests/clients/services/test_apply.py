@@ -235,6 +235,28 @@ def test_guards_of_pruning(site, tmp_path):
     assert "protected" in on_terminal(node, line)[1]
 
 
+def test_a_retention_and_its_default_change_in_separate_runs(site):
+    node, prune = site.node("retention"), ("--prune", "--kind=brokers,topics")
+    entry = '[[topic]]\nname = "t"\n[topic.configs]\n'
+    apply(node, entry + 'retention.ms = "30d"\n')
+    fill(node, "t", ["a", "b"])
+    final = '[brokers.configs]\nlog.retention.ms = "1d"\n' + entry
+    before = node.cli("export")
+    for flags in ([], ["--dry-run"]):
+        assert "could lose" in apply(node, final + "# end", *prune, *flags, code=REFUSED).stderr
+    expect(node.cli("export"), before, "the export after the refusal")
+
+    # As the refusal advises. The loss shows in the first of the three runs.
+    stated = final + ('cleanup.policy = "delete"\nretention.ms = "1d"\nretention.bytes = -1\n'
+                      'min.compaction.lag.ms = 0\ndelete.retention.ms = "1d"\n# end')
+    planned = apply(node, stated, "--skip=brokers", "--dry-run", "-ojson", code=DRIFT).stdout
+    expect(len(json.loads(planned)["losses"]), 1, f"the losses of {planned}")
+    apply(node, stated, *prune, "--skip=brokers")
+    apply(node, stated, *prune)
+    apply(node, final + "# end", *prune)
+    expect(apply(node, final + "# end", *prune, "--dry-run").stdout, MATCHES, "the last state")
+
+
 def acl(principal, operations, resource):
     return f'[[acl]]\nprincipal = "{principal}"\noperations = {operations}\n{resource}\n'
 
@@ -281,6 +303,13 @@ def test_no_run_stops_halfway_for_lack_of_a_right(site):
     frozen += TOPICS.replace('"3d"', '"4d"')
     apply(node, frozen, user="alice")
     expect(apply(node, frozen, "--dry-run").stdout, MATCHES, "a file that denies its own changes")
+
+    node.allow("alice", "--deny", "--operation=describe", "--topic=shop.old")
+    before = node.cli("export")
+    taken = '[[topic]]\nname = "shop.old"\n' + acl("bob", ["read"], 'topic = "shop.old"')
+    denial = apply(node, taken, user="alice", code=REFUSED).stderr
+    assert "it exists, but you may not describe it" in denial, denial
+    expect(node.cli("export"), before, "the export after a file with somebody else's topic")
 
 
 def test_a_killed_run_and_a_lagging_broker(site, tmp_path):

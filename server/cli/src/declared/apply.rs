@@ -44,7 +44,7 @@ pub(crate) struct ApplyArguments {
     #[arg(long)]
     dry_run: bool,
     /// Delete and unset what the file lacks, within the scope of --kind and --prefix. Protected,
-    /// mirrored and internal topics stay
+    /// mirrored, dead-letter and internal topics stay
     #[arg(long, requires = "stated")]
     prune: bool,
     #[command(flatten)]

@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_client::shell;
+use corelog_config::group::DEAD_LETTER_TOPIC;
 use corelog_config::keeping;
 use corelog_core::acl::Permission;
 use corelog_core::metadata::protection::PROTECTION;
 use corelog_core::mirror;
+use corelog_core::share::settings::DEAD_LETTER_TOPIC_CONFIG;
 
 use super::model::{Actual, Entry, Found, Gap, Id, Kind, Layout, Problem};
 use super::parse::{END, Wanted};
@@ -18,6 +20,9 @@ use crate::config::set::unknown_names;
 const UNNAMED: &str = "not in the file, and kept without --prune";
 const PROTECTED: &str = "not in the file, but protected and therefore kept";
 const STILL_PROTECTED: &str = "still protected, until the file sets deletion.protection to false";
+const DEAD_LETTERS: &str = "not in the file, but kept while a group names it for dead letters";
+const MAYBE_DEAD_LETTERS: &str = "not in the file, but kept, since it takes dead letters and only \
+                                  --kind topics,groups without --prefix reads all groups";
 const MIRRORED: &str = "left alone, since a mirror or a restore writes to them";
 const HIDDEN: &str = "set already, and not compared, since the broker hides their values";
 const LOCKOUT: &str = "removed last; without another such right, you cannot change ACLs afterwards";
@@ -83,9 +88,21 @@ fn is_mirrored(found: &Found) -> bool {
     found.topic.is_some() && found.values.contains_key(mirror::NAME)
 }
 
+fn is_on(found: &Found, config: &str) -> bool {
+    let value = found.values.get(config).and_then(Option::as_deref);
+    value.is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+}
+
 fn is_protected(found: &Found) -> bool {
-    let value = found.values.get(PROTECTION).and_then(Option::as_deref);
-    value.is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    is_on(found, PROTECTION)
+}
+
+/// The topics that the groups of the file and of the cluster name for their dead letters.
+fn dead_letter_topics<'a>(wanted: &'a Wanted, actual: &'a Actual) -> BTreeSet<&'a str> {
+    let stated = wanted.entries.values().filter_map(|entry| entry.values.get(DEAD_LETTER_TOPIC));
+    let found =
+        actual.found.values().filter_map(|found| found.values.get(DEAD_LETTER_TOPIC)?.as_ref());
+    stated.map(|stated| &stated.value).chain(found).map(|name| name.trim()).collect()
 }
 
 impl Plan {
@@ -175,6 +192,9 @@ impl Plan {
 
     /// Deletes what is in the scope, and not in the file.
     fn prune(&mut self, wanted: &Wanted, actual: &Actual, scope: &Scope) {
+        let dead_letters = dead_letter_topics(wanted, actual);
+        // If a group of such a scope cannot be read, the whole plan is refused.
+        let has_all_groups = scope.has_kind(Kind::Groups) && scope.prefixes.is_empty();
         for (id, found) in &actual.found {
             if wanted.entries.contains_key(id) || !scope.covers(id) || is_internal(id) {
                 continue;
@@ -190,6 +210,10 @@ impl Plan {
                 self.note(MIRRORED, id);
             } else if found.topic.is_some() && is_protected(found) {
                 self.note(PROTECTED, id);
+            } else if found.topic.is_some() && dead_letters.contains(id.name()) {
+                self.note(DEAD_LETTERS, id);
+            } else if !has_all_groups && is_on(found, DEAD_LETTER_TOPIC_CONFIG) {
+                self.note(MAYBE_DEAD_LETTERS, id);
             } else if layout.is_deletion_denied && actual.is_all_denied {
                 self.fail(None, format!("{id} cannot be pruned without the right DELETE on it"));
             } else if !changes.is_empty() || matches!(id, Id::Topic(_) | Id::Acl(_)) {
@@ -241,16 +265,22 @@ impl Plan {
         self.problems.extend(problems);
     }
 
-    /// A topic's configs and the brokers' defaults cannot change at the same moment.
+    /// A topic's configs and the brokers' defaults cannot change at the same moment, and the state
+    /// between them may keep less than both ends. So a run changes only one of the two. Each topic
+    /// then reaches its final retention in one request, whose losses the present cluster shows.
     fn check_defaults(&mut self) {
-        let of_brokers = self.steps.iter().filter(|step| step.id == Id::Brokers);
-        let mut changes = of_brokers.flat_map(|step| &step.changes);
-        let Some(changed) = changes.find(|it| keeping::is_default(&it.name)) else { return };
-        for Step { id, line, .. } in self.steps.iter().filter(|step| step.has_no_safe_order()) {
+        let changing = self.steps.iter().filter(|step| step.changes_retention());
+        let (defaults, topics): (Vec<&Step>, Vec<&Step>) =
+            changing.partition(|step| step.id == Id::Brokers);
+        if defaults.is_empty() {
+            return;
+        }
+        let all = keeping::INHERITED.join(", ");
+        for Step { id, line, .. } in topics {
             let why = format!(
-                "{id} could lose records between its change and that of `{}` of all brokers; make \
-                 them in two runs, of which the first has --skip brokers or --skip topics",
-                changed.name
+                "{id} could lose records, since both its own retention and the brokers' default \
+                 change; state the final values of all of {all} in its entry, apply that with \
+                 --skip brokers and then without, and only then remove those that it is to inherit"
             );
             self.problems.push(Problem::new(*line, why));
         }

@@ -3,7 +3,6 @@
 use std::fmt;
 
 use corelog_client::blocking::Setting;
-use corelog_config::keeping;
 use serde::Serialize;
 
 use super::model::{Id, Kind};
@@ -95,13 +94,8 @@ pub(super) fn some_of(things: &[String]) -> String {
 }
 
 fn may_lose_records(step: &Step) -> bool {
-    let mut names = step.changes.iter().map(|change| change.name.as_str());
-    match (&step.id, step.action) {
-        (Id::Topic(_), Action::Delete { .. }) => true,
-        (Id::Topic(_), Action::Alter) => names.any(keeping::decides),
-        (Id::Brokers, _) => names.any(keeping::is_default),
-        _ => false,
-    }
+    step.changes_retention()
+        || matches!((&step.id, step.action), (Id::Topic(_), Action::Delete { .. }))
 }
 
 fn stakes_of(cluster: &mut Cluster, step: &Step) -> Result<Option<Stakes>, Failure> {

@@ -1,7 +1,7 @@
 //! One change of a cluster, and its place in the order of all changes.
 
 use corelog_config::keeping;
-use corelog_core::acl::{Acl, Operation, PatternType, Permission, ResourceType, WILDCARD};
+use corelog_core::acl::{Acl, Operation, Permission, ResourceType};
 use corelog_wire::uuid::Uuid;
 
 use super::model::Id;
@@ -51,10 +51,10 @@ pub(super) enum Phase {
     GrowTopics,
     /// They were checked against the brokers' present bounds.
     GroupConfigs,
-    /// A topic gets its own retention before the default is lowered.
+    /// A topic gets its own value before the default changes.
     SetTopicConfigs,
     BrokerConfigs,
-    /// It follows the default only after that is raised.
+    /// It follows the default only after that has changed.
     UnsetTopicConfigs,
     Quotas,
     DeleteTopics,
@@ -75,7 +75,7 @@ impl Step {
             (Id::Topic(_), Action::Create { .. }) => Phase::CreateTopics,
             (Id::Topic(_), Action::Grow { .. }) => Phase::GrowTopics,
             (Id::Topic(_), Action::Delete { .. }) => Phase::DeleteTopics,
-            (Id::Topic(_), Action::Alter) if self.awaits_defaults() => Phase::UnsetTopicConfigs,
+            (Id::Topic(_), Action::Alter) if self.removes() => Phase::UnsetTopicConfigs,
             (Id::Topic(_), Action::Alter) => Phase::SetTopicConfigs,
             (Id::Brokers, _) => Phase::BrokerConfigs,
             (Id::Group(_), _) => Phase::GroupConfigs,
@@ -83,24 +83,14 @@ impl Step {
         }
     }
 
-    /// Whether a topic's change must follow that of the brokers' defaults. One that sets a
-    /// retention must not, unless it also unsets one.
-    fn awaits_defaults(&self) -> bool {
-        self.has_retention(false) || self.removes() && !self.has_retention(true)
-    }
-
-    /// Whether it sets, or else unsets, a config that decides which records are kept.
-    fn has_retention(&self, is_set: bool) -> bool {
-        self.changes.iter().any(|it| it.new.is_some() == is_set && keeping::decides(&it.name))
-    }
-
-    /// Whether a topic may lose records both if this precedes a change of the default retention,
-    /// and if it follows one. The policy decides which of the defaults count.
-    pub(super) fn has_no_safe_order(&self) -> bool {
-        let has_policy = self.changes.iter().any(|it| it.name == "cleanup.policy");
-        matches!((&self.id, self.action), (Id::Topic(_), Action::Alter))
-            && self.has_retention(true)
-            && (has_policy || self.has_retention(false))
+    /// Whether it changes which records an existing topic keeps, or a default for that.
+    pub(super) fn changes_retention(&self) -> bool {
+        let mut names = self.changes.iter().map(|change| change.name.as_str());
+        match (&self.id, self.action) {
+            (Id::Topic(_), Action::Alter) => names.any(keeping::decides),
+            (Id::Brokers, _) => names.any(keeping::is_default),
+            _ => false,
+        }
     }
 
     /// Whether it adds or removes an ACL with this permission for ALTER on the cluster.
@@ -108,19 +98,6 @@ impl Step {
         matches!(&self.id, Id::Acl(acl) if acl.resource_type == ResourceType::Cluster
             && acl.permission == permission
             && acl.covers(Operation::Alter))
-    }
-
-    /// Whether it lets somebody describe this topic.
-    pub(super) fn reveals(&self, topic: &str) -> bool {
-        let Id::Acl(acl) = &self.id else { return false };
-        let is_named = match acl.pattern_type {
-            PatternType::Literal => acl.resource_name == topic || acl.resource_name == WILDCARD,
-            PatternType::Prefixed => topic.starts_with(&acl.resource_name),
-        };
-        is_named
-            && self.phase() == Phase::Grant
-            && acl.resource_type == ResourceType::Topic
-            && acl.covers(Operation::Describe)
     }
 
     /// Whether it deletes or unsets something, as only `--prune` does.

@@ -20,6 +20,8 @@ const RECORDS: usize = 5_000;
 const UNKNOWN_PARTITIONS: i32 = 50;
 /// How long one batch waits for the user's `controller_mutation_rate`.
 const QUOTA_PATIENCE: Duration = Duration::from_secs(600);
+const HIDDEN: &str = "it exists, but you may not describe it; choose another name or, if it is \
+                      yours, first get the rights DESCRIBE and DESCRIBE_CONFIGS on it";
 
 /// The brokers' verdict on a plan.
 #[derive(Default)]
@@ -74,6 +76,11 @@ fn shows_later_state(step: &Step, code: ErrorCode) -> bool {
     }
 }
 
+/// Whether a topic that exists may be somebody else's, since the caller may not describe it.
+fn is_hidden(cluster: &mut Cluster, step: &Step) -> bool {
+    cluster.topic(step.id.name()).is_err_and(|it| it.has_code(ErrorCode::TopicAuthorizationFailed))
+}
+
 /// Sends a batch until each step has a final answer, and returns the steps that were refused.
 fn submit<'a>(
     cluster: &mut Cluster,
@@ -121,12 +128,13 @@ pub(super) fn check(cluster: &mut Cluster, all: &[Step]) -> Result<Verdict, Fail
         for batch in batches(&steps) {
             progress::set(format_args!("checking {}", batch[0].id));
             for (step, (code, message)) in submit(cluster, batch, true)? {
-                verdict.is_outdated |= shows_later_state(step, code);
-                // A run that was killed has created it, but not the ACL that shows it to the user.
-                let name = step.id.name();
-                if code == ErrorCode::TopicAlreadyExists && all.iter().any(|it| it.reveals(name)) {
+                if code == ErrorCode::TopicAlreadyExists && is_hidden(cluster, step) {
+                    verdict
+                        .problems
+                        .push(Problem::new(step.line, format!("{}: {HIDDEN}", step.id)));
                     continue;
                 }
+                verdict.is_outdated |= shows_later_state(step, code);
                 let (mut rest, mut line) = (step.clone(), step.line);
                 if let Some(at) = message.as_ref().and_then(|text| blamed(step, text)) {
                     line = rest.changes.remove(at).line.or(line);
@@ -158,7 +166,7 @@ pub(super) fn perform(
         // An attempt whose response was lost has done these.
         refused.retain(|(step, (code, _))| match (step.action, *code) {
             (Action::Delete { .. }, code) => !shows_later_state(step, code),
-            (_, ErrorCode::TopicAlreadyExists) => false,
+            (_, ErrorCode::TopicAlreadyExists) => is_hidden(cluster, step),
             (Action::Grow { to, .. }, ErrorCode::InvalidPartitions) => !cluster
                 .topic(step.id.name())
                 .is_ok_and(|topic| topic.partitions.len() == to.unsigned_abs() as usize),
@@ -167,6 +175,8 @@ pub(super) fn perform(
         *done += count - refused.len();
         if let Some((step, (code, message))) = refused.into_iter().next() {
             let place = step.line.map(|line| format!(" (line {line})")).unwrap_or_default();
+            let message =
+                if code == ErrorCode::TopicAlreadyExists { Some(HIDDEN.into()) } else { message };
             return Err(Failure::Refused { what: format!("{}{place}", step.id), code, message });
         }
     }

@@ -237,33 +237,55 @@ fn a_run_that_could_stop_halfway_is_refused() {
 }
 
 #[test]
-fn a_retention_without_a_safe_order_is_refused() {
+fn a_run_changes_a_topics_retention_or_the_default_but_never_both() {
     let topic = "[[topic]];name='t';[topic.configs]";
+    let (day, month) = ("log.retention.ms='1d'", "retention.ms='30d'");
     for (default, old, new, problems) in [
-        ("log.retention.ms='1d'", "retention.bytes=9", "retention.ms='30d'", 1),
-        ("log.retention.ms='30d'", "cleanup.policy='compact'", "cleanup.policy='delete'", 1),
-        ("log.retention.ms='1d'", "retention.ms='9d'", "retention.ms='30d'", 0),
-        ("log.segment.bytes='1GiB'", "retention.bytes=9", "retention.ms='30d'", 0),
+        (day, "retention.bytes=9", month, 1),
+        (day, "cleanup.policy='delete'", "", 1),
+        ("log.cleanup.policy='delete'", "retention.ms='1d'", "", 1),
+        (day, month, "", 1),
+        (day, "", month, 1),
+        (day, month, month, 0),
+        (day, "max.message.bytes=100", "", 0),
+        ("log.segment.bytes='1GiB'", "retention.bytes=9", month, 0),
     ] {
         let file = format!("[brokers.configs];{default};{topic};{new};# end");
         let plan = pruned(&file, &actual(&format!("{topic};{old}")), &Scope::default());
         assert_eq!(plan.problems.len(), problems, "{file}");
+        assert_eq!(pruned(&file, &Actual::default(), &Scope::default()).problems, [], "{file}");
     }
 }
 
 #[test]
-fn a_topic_never_has_a_default_retention_that_the_file_spares_it() {
-    let topic = "[[topic]];name='t';[topic.configs]";
+fn a_topic_never_has_a_default_that_the_file_spares_it() {
+    let (topic, own) = ("[[topic]];name='t';[topic.configs]", "min.insync.replicas=2");
     let (first, last) = ([Kind::Topics, Kind::Brokers], [Kind::Brokers, Kind::Topics]);
-    for (old, new, expected) in [
-        ("", "retention.ms='30d'", first),
-        ("max.message.bytes=100", "retention.ms='30d'", first),
-        ("retention.ms='30d'", "max.message.bytes=100", last),
-        ("min.insync.replicas=2", "", last),
-    ] {
-        let file = format!("[brokers.configs];log.retention.ms='1d';{topic};{new};# end");
+    for (old, new, expected) in [("", own, first), (own, "", last)] {
+        let file = format!("[brokers.configs];min.insync.replicas=3;{topic};{new};# end");
         let steps = pruned(&file, &actual(&format!("{topic};{old}")), &Scope::default()).steps;
         assert_eq!(Vec::from_iter(steps.iter().map(|step| step.id.kind())), expected, "{old}");
+    }
+}
+
+#[test]
+fn pruning_spares_a_topic_that_may_get_dead_letters() {
+    let group = "[[group]];name='g';configs.errors.deadletterqueue.topic.name='dlq.t'";
+    let enabled = "configs.errors.deadletterqueue.group.enable=true";
+    let (all, topics) = (Scope::default(), scope(&[Kind::Topics], &[]));
+    for (in_file, in_cluster, scope, is_kept) in [
+        (group, "", &topics, true),
+        ("", group, &all, true),
+        ("", enabled, &topics, true),
+        ("", enabled, &scope(&[], &["dlq."]), true),
+        ("", enabled, &all, false),
+        ("", "", &topics, false),
+    ] {
+        let cluster = actual(&format!("[[topic]];name='dlq.t';{in_cluster}"));
+        let plan = pruned(&format!("[[topic]];name='dlq.u';{in_file};# end"), &cluster, scope);
+        let is_deleted = plan.steps.iter().any(|step| step.id.name() == "dlq.t");
+        let has_note = plan.notes.keys().any(|remark| remark.contains("dead letters"));
+        assert_eq!((is_deleted, has_note), (!is_kept, is_kept), "{in_cluster} in {scope:?}");
     }
 }
 
