@@ -181,6 +181,30 @@ test.long("a session outlasts a rotation of the provider's keys", async () => {
   assert.doesNotMatch(readFileSync(site.on.log, "utf8"), /cannot renew/);
 });
 
+test.long("offline access asks for consent, and the log helps with the setup", async () => {
+  const site = await withProvider({ ann: ["shop"] }, {
+    "console.oidc.scopes": "profile,offline_access",
+    "sasl.oauthbearer.groups.claim.name": "teams",
+  });
+  const page = await visitor("/topics", site);
+  const asked = page.waitForRequest((it) => it.url().startsWith(`${site.provider.url}/auth?`));
+  await signOn(page, "ann");
+  assert.equal(new URL((await asked).url()).searchParams.get("prompt"), "consent");
+  await see(header(page), "ann");
+  const log = () => readFileSync(site.on.log, "utf8");
+  await eventually(async () => /claim for groups is missing.*teams/.test(log()));
+  assert.ok(log().includes(`${site.on.url}/login/callback`));
+});
+
+test.long("a refusal names the setting that is wrong", async () => {
+  allowErrors(/status of 401/);
+  for (const setting of ["console.oidc.client.secret", "sasl.oauthbearer.sub.claim.name"]) {
+    const page = await visitor("/topics", await withProvider({ ann: [] }, { [setting]: "wrong" }));
+    await signOn(page, "ann");
+    await see(alert(page), setting);
+  }
+});
+
 test.long("a wrong issuer is refused", async () => {
   allowErrors(/status of 401/);
   const site = await withProvider({ ann: [] });

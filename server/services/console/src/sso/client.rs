@@ -10,7 +10,7 @@ use corelog_security::endpoint::EndpointSettings;
 use corelog_security::sasl::{IdToken, OpenIdProvider, ProviderError};
 use corelog_security::secret::Secret;
 use oauth2::basic::{
-    BasicErrorResponse, BasicRevocationErrorResponse, BasicTokenIntrospectionResponse,
+    BasicErrorResponse, BasicErrorResponseType, BasicRevocationErrorResponse, BasicTokenIntrospectionResponse,
     BasicTokenType,
 };
 use oauth2::url::form_urlencoded;
@@ -29,6 +29,8 @@ use crate::limits::shortened;
 const DISCOVERY_TIME: Duration = Duration::from_secs(5);
 /// Bytes of a provider's error that are repeated.
 const ERROR_BYTES: usize = 500;
+const NAME_CLAIM: &str = "sasl.oauthbearer.sub.claim.name";
+pub(super) const GROUPS_CLAIM: &str = "sasl.oauthbearer.groups.claim.name";
 
 /// The settings `console.oidc.*`.
 #[derive(Clone, Debug)]
@@ -44,6 +46,13 @@ pub struct SsoSettings {
     /// The console's listener, whose settings for OAUTHBEARER name the claims, the trusted
     /// certificates and the proxy.
     pub listener: EndpointSettings,
+}
+
+impl SsoSettings {
+    /// The claim that one of the listener's settings names.
+    pub(super) fn claim(&self, setting: &str) -> Option<String> {
+        self.listener.properties.with_prefix("oauthbearer.").text(setting).map(str::to_owned)
+    }
 }
 
 /// A checked response of the token endpoint. The access token is not used.
@@ -96,13 +105,18 @@ impl Client {
         let oauth = self.oauth(&*self.provider()?)?;
         let scopes = self.settings.scopes.iter().flat_map(|scopes| scopes.split_whitespace());
         let scopes = ["openid"].into_iter().chain(scopes.filter(|scope| *scope != "openid"));
-        let (url, _) = oauth
+        // OpenID Connect Core, section 11: without it the provider ignores `offline_access`.
+        let needs_consent = scopes.clone().any(|scope| scope == "offline_access");
+        let mut request = oauth
             .authorize_url(|| CsrfToken::new(attempt.state.expose().to_owned()))
             .add_scopes(scopes.map(|scope| Scope::new(scope.to_owned())))
             .add_extra_param("nonce", attempt.nonce.expose())
             .set_pkce_challenge(PkceCodeChallenge::from_code_verifier_sha256(&verifier(attempt)))
-            .set_redirect_uri(redirect_url(attempt)?)
-            .url();
+            .set_redirect_uri(redirect_url(attempt)?);
+        if needs_consent {
+            request = request.add_extra_param("prompt", "consent");
+        }
+        let (url, _) = request.url();
         Ok(url.into())
     }
 
@@ -113,7 +127,7 @@ impl Client {
             .set_pkce_verifier(verifier(attempt))
             .set_redirect_uri(redirect_url(attempt)?)
             .request(&|request| send(&provider, &request));
-        let tokens = checked(&provider, response)?;
+        let tokens = checked(&provider, response).map_err(|error| self.explained(error))?;
         match tokens.id.nonce.as_deref() == Some(attempt.nonce.expose()) {
             true => Ok(tokens),
             false => Err(ProviderError::Refused("the token is that of another login".to_owned())),
@@ -130,6 +144,17 @@ impl Client {
             *token = new.secret().as_str().into();
         }
         checked(&provider, response)
+    }
+
+    /// Adds the setting to the refusal of a token that lacks the user's name.
+    fn explained(&self, error: ProviderError) -> ProviderError {
+        let lack = self.settings.claim(NAME_CLAIM).map(|it| format!("the token has no {it} claim"));
+        match error {
+            ProviderError::Refused(why) if lack.as_ref() == Some(&why) => ProviderError::Refused(
+                format!("{why}, which {NAME_CLAIM} asks for; check that and console.oidc.scopes"),
+            ),
+            other => other,
+        }
     }
 
     /// The keys are at most some seconds old, so a revoked one is not known.
@@ -187,8 +212,14 @@ fn checked(
     let response = response.map_err(|failure| match failure {
         Failure::Request(error) => error,
         Failure::ServerResponse(error) => {
+            let advice = match error.error() {
+                BasicErrorResponseType::InvalidClient => {
+                    "; check console.oidc.client.secret and console.oidc.client.id"
+                }
+                _ => "",
+            };
             let error = shortened(&error.to_string(), ERROR_BYTES);
-            ProviderError::Refused(format!("the provider has refused with {error:?}"))
+            ProviderError::Refused(format!("the provider has refused with {error:?}{advice}"))
         }
         // The parser's error may quote a token.
         Failure::Parse(..) | Failure::Other(_) => {

@@ -20,14 +20,17 @@ use serde::Deserialize;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-use crate::limits::{PROVIDER_WAIT, SIGN_ON_TIME, USED_STATES};
+use crate::limits::{PROVIDER_WAIT, SIGN_ON_TIME, USED_STATES, shortened};
 use crate::pool::Pool;
 use crate::slots::Lane;
 use attempt::Attempts;
-use client::Client;
 pub use client::SsoSettings;
+use client::{Client, GROUPS_CLAIM};
 use lease::Lease;
 pub(crate) use lease::Verdict;
+
+/// Bytes of a redirect URI that are logged. A visitor chooses its host.
+const URI_BYTES: usize = 300;
 
 /// The parameters with which the provider has sent the browser back.
 #[derive(Deserialize)]
@@ -58,7 +61,12 @@ impl Sso {
         origin: &str,
         random: &str,
     ) -> Result<(String, String), ApiError> {
+        static LOG: LogGate = LogGate::new();
         let (attempt, ticket) = self.attempts.begin(origin, random, Instant::now());
+        if LOG.opens() {
+            let redirect_uri = shortened(&attempt.redirect_url, URI_BYTES);
+            tracing::info!(redirect_uri, "a single sign-on begins; the provider must allow its URI");
+        }
         Ok((self.ask(move |client| client.login_url(&attempt)).await?, ticket))
     }
 
@@ -85,8 +93,24 @@ impl Sso {
         let principal = tokens.id.principal.clone();
         let (groups, is_renewable) = (principal.groups.names().len(), tokens.refresh.is_some());
         tracing::info!(principal = principal.as_str(), groups, is_renewable, "a single sign-on");
+        if groups == 0 {
+            self.warn_of_no_groups(principal.as_str());
+        }
         let (name, lease) = (principal.shared(), Mutex::new(Lease::new(tokens, Instant::now())));
         Ok((principal, Arc::new(Grant { sso: self.clone(), name, lease, renewed: Notify::new() })))
+    }
+
+    /// A claim that the provider leaves out looks like a user without groups.
+    fn warn_of_no_groups(&self, principal: &str) {
+        static LOG: LogGate = LogGate::new();
+        if let Some(claim) = self.client.settings.claim(GROUPS_CLAIM).filter(|_| LOG.opens()) {
+            tracing::warn!(
+                principal,
+                claim,
+                "the ID token's claim for groups is missing or empty; if the user has groups, \
+                 check {GROUPS_CLAIM} and console.oidc.scopes"
+            );
+        }
     }
 
     /// Calls the provider for a visitor, on the share of the visitor's address.
