@@ -113,7 +113,7 @@ def round_trip(node, text):
     assert "+ topic `shop.orders`" in apply(node, text, "--dry-run", code=DRIFT).stdout
     expect(run(node, "export").stdout, before, "the export after a dry run")
     assert not apply(node, text).stderr
-    assert apply(node, text).stdout.endswith(MATCHES)
+    expect(json.loads(apply(node, text, "-ojson").stdout)["changes"], [], "a second run")
     exported = run(node, "export").stdout
     found = tomllib.loads(exported)
     expect(found["topic"][1], {
@@ -146,6 +146,9 @@ def round_trip(node, text):
     for name, expected in (("shop.orders", (True, 3)), ("fresh", (False, 5))):
         made = json.loads(run(node, *create, name, "--if-not-exists").stdout)
         expect((made["existed"], made["partitions"]), expected, f"--if-not-exists for {name}")
+    again = (*create, "fresh", "--if-not-exists")
+    assert "neither applied nor compared" in run(node, *again, "--config=retention.mss=5").stderr
+    assert not run(node, *again).stderr
 
 
 def test_round_trip(site):
@@ -216,6 +219,9 @@ def test_guards_of_pruning(site, tmp_path):
     fill(node, "shop.old", ["a", "b"])
     for flags in (["--prune"], ["--kind=topics"], ["--prune", "--prefix="]):
         apply(node, TOPICS + "# end", *flags, code=REFUSED)
+    assert "repeat --prefix" in run(node, "export", "--prefix=shop.,hr.", code=REFUSED).stderr
+    kept = apply(node, TOPICS + "# end", "--prune", "--kind=topics", "--dry-run").stdout
+    assert kept.endswith("nothing to change; kept despite the file: topic `safe`\n"), kept
     exported, narrow = (node.cli("export", *flags) for flags in ([], ["--prefix=shop.ord"]))
     for text, words in (
             ("", "is empty"), ("# end", "no entry"), (narrow, "outside the file's own scope"),

@@ -69,6 +69,7 @@ const TABLES: [(&str, Reader, &str); 7] = [
 pub(super) fn parse(text: &str) -> (Wanted, Vec<Problem>) {
     // Files that were concatenated have a byte order mark each.
     let text = text.replace("\n\u{feff}", "\n");
+    let text = syntax::without_unknown_entries(&text, &TABLES.map(|(key, ..)| key));
     let (document, errors) = DeTable::parse_recoverable(&text);
     if let Some(format) = syntax::other_format(&text).filter(|_| !errors.is_empty()) {
         let why = format!("the file is {format}, and must be TOML as `corelog export` prints it");

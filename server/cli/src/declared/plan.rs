@@ -106,6 +106,12 @@ fn dead_letter_topics<'a>(wanted: &'a Wanted, actual: &'a Actual) -> BTreeSet<&'
 }
 
 impl Plan {
+    /// The things that may still differ from the file after all steps.
+    pub(super) fn kept(&self) -> Vec<String> {
+        let notes = self.notes.iter().filter(|(remark, _)| **remark != LOCKOUT);
+        notes.flat_map(|(_, things)| things.iter().cloned()).collect()
+    }
+
     fn fail(&mut self, line: impl Into<Option<usize>>, why: String) {
         self.problems.push(Problem::new(line, why));
     }

@@ -25,6 +25,8 @@ pub(super) struct Report {
     pub(super) dry_run: bool,
     changes: Vec<Row>,
     notes: Vec<String>,
+    /// What may differ from the file, and stays all the same.
+    kept: Vec<String>,
     /// Only in a dry run, and before a question.
     losses: Vec<Stakes>,
     /// Further changes that may delete records.
@@ -121,7 +123,8 @@ impl Report {
         let notes =
             plan.notes.iter().map(|(remark, things)| format!("{remark}: {}", some_of(things)));
         let changes = plan.steps.iter().map(Row::new).collect();
-        Report { dry_run, changes, notes: notes.collect(), losses: Vec::new(), uncounted: 0 }
+        let (notes, kept) = (notes.collect(), plan.kept());
+        Report { dry_run, changes, notes, kept, losses: Vec::new(), uncounted: 0 }
     }
 
     /// Adds the records that these steps would delete. Deletions of topics are counted first.
@@ -160,6 +163,12 @@ impl Report {
         let count = |action| self.changes.iter().filter(|row| row.action == action).count();
         let [create, alter, delete] = ["create", "alter", "delete"].map(count);
         match self.dry_run {
+            _ if self.changes.is_empty() && !self.kept.is_empty() => {
+                format!(
+                    "nothing to change; kept despite the file: {}",
+                    Escaped(some_of(&self.kept))
+                )
+            }
             _ if self.changes.is_empty() => "the cluster matches the file".to_owned(),
             true => format!("{create} to create, {alter} to alter, {delete} to delete (--dry-run)"),
             false => format!("{create} created, {alter} altered, {delete} deleted"),

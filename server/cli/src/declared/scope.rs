@@ -23,6 +23,8 @@ pub(super) fn prefix(text: &str) -> Result<String, &'static str> {
     match text {
         "" => Err("a prefix cannot be empty; --kind alone covers all names"),
         _ if text.ends_with('*') => Err("give the prefix without a `*`"),
+        // To split it would widen the scope of `--prune` for a name such as `CN=a,OU=b`.
+        _ if text.contains(',') => Err("a prefix cannot have a comma; repeat --prefix for several"),
         _ => Ok(text.to_owned()),
     }
 }

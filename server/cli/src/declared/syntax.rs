@@ -1,6 +1,10 @@
 //! Finds the lines of a file, and the likely causes of its syntax errors.
 
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
+
 use corelog_config::odd_spaces;
+use toml::de::DeTable;
 
 use super::model::Problem;
 
@@ -60,6 +64,29 @@ fn cause(line: &str, message: &str) -> String {
         message
     };
     cause.to_owned()
+}
+
+/// Empties the lines below a header such as `[[topics]]`, which itself stays to be reported. The
+/// parser would add their `[topic.configs]` to another entry, and find keys that are given twice.
+pub(super) fn without_unknown_entries(text: &str, known: &[&str]) -> String {
+    // A line of a text in triple quotes can look like a header too.
+    let keys = LazyCell::new(|| {
+        let (document, _) = DeTable::parse_recoverable(text);
+        BTreeSet::from_iter(document.get_ref().iter().map(|(key, _)| key.get_ref().to_string()))
+    });
+    let (mut kept, mut is_unknown) = (String::with_capacity(text.len()), false);
+    for line in text.split_inclusive('\n') {
+        let start = line.trim_start();
+        let header = start.strip_prefix("[[").and_then(|rest| rest.split_once("]]"));
+        if let Some((name, _)) = header {
+            is_unknown = !known.contains(&name.trim()) && keys.contains(name.trim());
+        } else if start.starts_with("[brokers") {
+            is_unknown = false;
+        }
+        let is_emptied = is_unknown && header.is_none() && !start.starts_with('#');
+        kept.push_str(if is_emptied { "\n" } else { line });
+    }
+    kept
 }
 
 /// The format of a file that is no TOML, if its first line reveals one.

@@ -76,6 +76,10 @@ fn each_mistake_is_reported_once_with_its_line() {
         ("[[topic]];name = 't';partitons = 3", 3, "unknown key `partitons`"),
         ("[[topic]];name = 't';retention.ms = 3", 3, "[topic.configs]"),
         ("[[topics]];name = 't'", 1, "expected topic, group"),
+        (&"[[topics]];name = 't';[topic.configs];a = 1;".repeat(3), 1, "expected topic, group"),
+        ("[[topic]];name='t';[topic.configs];[[topics]];[topic.configs]", 4, "expected topic"),
+        ("[[topics]];[topic.configs];a = 1;[[topic]];name = 't'", 1, "expected topic, group"),
+        ("[[scope]];prefixes = ['a.,b.']", 2, "cannot have a comma"),
         ("[[topic]];partitions = 3", 1, "needs `name`"),
         ("[[topic]];name = 'a b'", 2, "cannot be part of a topic name"),
         ("[[topic]];name = 't';partitions = 0", 3, "from 1"),
@@ -168,6 +172,27 @@ fn pruning_stays_within_its_scope_and_spares_what_is_guarded() {
         let found = words(&pruned(file, &cluster, &scope));
         assert!(found.starts_with(&expected), "{found}");
     }
+}
+
+#[test]
+fn the_last_line_claims_no_match_while_something_is_kept() {
+    let kept = "nothing to change; kept despite the file: topic";
+    for (rest, expected) in [
+        ("", "the cluster matches the file".to_owned()),
+        ("configs.deletion.protection=true", format!("{kept} `a.1`")),
+        ("[[topic]];name='a.2';configs.deletion.protection=true", format!("{kept} `a.2`")),
+        ("[[topic]];name='b.1'", "the cluster matches the file".to_owned()),
+    ] {
+        let cluster = actual(&format!("[[topic]];name='a.1';{rest}"));
+        let plan = pruned("[[topic]];name='a.1';# end", &cluster, &scope(&[], &["a."]));
+        assert_eq!(Report::new(&plan, true).summary(), expected);
+    }
+}
+
+#[test]
+fn a_line_of_a_text_is_no_header() {
+    let found = wanted("[[group]];name = '''a;[[b]];c'''");
+    assert_eq!(Vec::from_iter(found.entries.keys().map(Id::name)), ["a\n[[b]]\nc"]);
 }
 
 #[test]

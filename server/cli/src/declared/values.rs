@@ -1,8 +1,10 @@
 //! Which topics and configs a file may have, and when two values of a config are the same.
 
+use std::collections::BTreeSet;
+
 use corelog_config::security::is_secret;
 use corelog_config::setting::{self, Setting};
-use corelog_config::value::{Dialect, Raw};
+use corelog_config::value::{Dialect, Raw, Value};
 use corelog_config::{table, units};
 use corelog_core::autopilot::settings::MODE;
 use corelog_core::metadata::protection::SCHEMAS;
@@ -57,6 +59,10 @@ pub(super) fn is_same(kind: Kind, name: &str, one: &str, other: &str) -> bool {
     let parsed =
         |text: &str| setting(kind, name)?.parse(&Raw::Plain(text.to_owned()), Dialect::Digits).ok();
     match parsed(one).zip(parsed(other)) {
+        // The order of other lists may be a preference.
+        Some((Value::List(one), Value::List(other))) if name.ends_with("cleanup.policy") => {
+            BTreeSet::from_iter(one) == BTreeSet::from_iter(other)
+        }
         Some((one, other)) => one == other,
         None => one.split(',').map(plain_item).eq(other.split(',').map(plain_item)),
     }
@@ -98,6 +104,8 @@ mod tests {
             ("cleanup.policy", "compact, delete", "compact,delete", true),
             ("cleanup.policy", "compact,compact", "compact", true),
             ("cleanup.policy", "compact", "compact,delete", false),
+            ("cleanup.policy", "delete,compact", "compact,delete", true),
+            ("vendor.list", "a,b", "b,a", false),
             ("preallocate", "TRUE", "true", true),
             ("retention.ms", " +05", "5", true),
             ("retention.ms", "9223372036854775806", "9223372036854775807", false),
@@ -108,6 +116,7 @@ mod tests {
         ] {
             assert_eq!(is_same(Kind::Topics, name, one, other), expected, "{name} {one} {other}");
         }
+        assert!(is_same(Kind::Brokers, "log.cleanup.policy", "delete,compact", "compact,delete"));
         assert!(!is_same(Kind::Groups, "errors.deadletterqueue.topic.name", "007", "7"));
     }
 

@@ -70,6 +70,12 @@ pub(super) fn run(arguments: &CreateArguments) -> Result<(), Failure> {
     if let Some(config) = unused_local_retention(&arguments.configs).filter(|_| !existed) {
         print_warning(format_args!("{config} has no effect without remote.storage.enable=true"));
     }
+    if existed && !arguments.configs.is_empty() {
+        print_warning(
+            "the topic exists, so the given configs were neither applied nor compared; \
+             `corelog topic alter` changes them",
+        );
+    }
     print(arguments.client.output, &done)
 }
 

@@ -10,8 +10,8 @@ use corelog_security::endpoint::EndpointSettings;
 use corelog_security::sasl::{IdToken, OpenIdProvider, ProviderError};
 use corelog_security::secret::Secret;
 use oauth2::basic::{
-    BasicErrorResponse, BasicErrorResponseType, BasicRevocationErrorResponse, BasicTokenIntrospectionResponse,
-    BasicTokenType,
+    BasicErrorResponse, BasicErrorResponseType, BasicRevocationErrorResponse,
+    BasicTokenIntrospectionResponse, BasicTokenType,
 };
 use oauth2::url::form_urlencoded;
 use oauth2::{

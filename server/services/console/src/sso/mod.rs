@@ -65,7 +65,10 @@ impl Sso {
         let (attempt, ticket) = self.attempts.begin(origin, random, Instant::now());
         if LOG.opens() {
             let redirect_uri = shortened(&attempt.redirect_url, URI_BYTES);
-            tracing::info!(redirect_uri, "a single sign-on begins; the provider must allow its URI");
+            tracing::info!(
+                redirect_uri,
+                "a single sign-on begins; the provider must allow its URI"
+            );
         }
         Ok((self.ask(move |client| client.login_url(&attempt)).await?, ticket))
     }

@@ -10,7 +10,7 @@ import { Badge, Message, Notice, Table } from "../../ui/index.js";
  *   values: Value[]}} Change
  */
 /**
- * @typedef {{changes: Change[], notes: string[], losses: {summary: string[]}[],
+ * @typedef {{changes: Change[], notes: string[], kept: string[], losses: {summary: string[]}[],
  *   uncounted: number}} Report
  */
 /** @typedef {{line: number | null, message: string}} Problem */
@@ -68,16 +68,17 @@ export function isDestructive({ changes, losses, uncounted }) {
 }
 
 /** @param {{report: Report}} props */
-export function Summary({ report: { changes, notes, losses, uncounted } }) {
+export function Summary({ report: { changes, notes, kept, losses, uncounted } }) {
   /** @param {string} action */
   const count = (action) => `${changes.filter((it) => it.action === action).length} to ${action}`;
   const costs = losses.map((loss) => loss.summary.join(" "));
   if (uncounted > 0) costs.push(`Further changes that may delete records: ${uncounted}.`);
-  const title = changes.length
-    ? Object.keys(TONES).map(count).join(", ")
+  const idle = kept.length
+    ? "Nothing to change, but some things are kept despite the file"
     : "The cluster matches the file";
+  const title = changes.length ? Object.keys(TONES).map(count).join(", ") : idle;
   return html`<div class="stack">
-    <${Notice} tone=${changes.length ? "info" : "ok"} title=${title}>
+    <${Notice} tone=${changes.length || kept.length ? "info" : "ok"} title=${title}>
       ${notes.length > 0 && html`<${Message} text=${notes.join("\n")} />`}
     <//>
     ${costs.length > 0 && html`<${Notice} tone="warn"><${Message} text=${costs.join("\n")} /><//>`}
