@@ -181,7 +181,7 @@ test.long("a session outlasts a rotation of the provider's keys", async () => {
   assert.doesNotMatch(readFileSync(site.on.log, "utf8"), /cannot renew/);
 });
 
-test.long("offline access asks for consent, and the log helps with the setup", async () => {
+test.long("offline access forces no consent, and the log helps with the setup", async () => {
   const site = await withProvider({ ann: ["shop"] }, {
     "console.oidc.scopes": "profile,offline_access",
     "sasl.oauthbearer.groups.claim.name": "teams",
@@ -189,7 +189,7 @@ test.long("offline access asks for consent, and the log helps with the setup", a
   const page = await visitor("/topics", site);
   const asked = page.waitForRequest((it) => it.url().startsWith(`${site.provider.url}/auth?`));
   await signOn(page, "ann");
-  assert.equal(new URL((await asked).url()).searchParams.get("prompt"), "consent");
+  assert.equal(new URL((await asked).url()).searchParams.get("prompt"), null);
   await see(header(page), "ann");
   const log = () => readFileSync(site.on.log, "utf8");
   await eventually(async () => /claim for groups is missing.*teams/.test(log()));

@@ -105,18 +105,13 @@ impl Client {
         let oauth = self.oauth(&*self.provider()?)?;
         let scopes = self.settings.scopes.iter().flat_map(|scopes| scopes.split_whitespace());
         let scopes = ["openid"].into_iter().chain(scopes.filter(|scope| *scope != "openid"));
-        // OpenID Connect Core, section 11: without it the provider ignores `offline_access`.
-        let needs_consent = scopes.clone().any(|scope| scope == "offline_access");
-        let mut request = oauth
+        let (url, _) = oauth
             .authorize_url(|| CsrfToken::new(attempt.state.expose().to_owned()))
             .add_scopes(scopes.map(|scope| Scope::new(scope.to_owned())))
             .add_extra_param("nonce", attempt.nonce.expose())
             .set_pkce_challenge(PkceCodeChallenge::from_code_verifier_sha256(&verifier(attempt)))
-            .set_redirect_uri(redirect_url(attempt)?);
-        if needs_consent {
-            request = request.add_extra_param("prompt", "consent");
-        }
-        let (url, _) = request.url();
+            .set_redirect_uri(redirect_url(attempt)?)
+            .url();
         Ok(url.into())
     }
 
