@@ -183,7 +183,7 @@ pub struct OidcSettings {
 impl OidcSettings {
     pub(crate) fn of(s: &Settings) -> Option<OidcSettings> {
         Some(OidcSettings {
-            issuer: s.optional_text("console.oidc.issuer")?.to_owned(),
+            issuer: s.optional_text("console.oidc.issuer")?,
             client_id: s.exposed("console.oidc.client.id"),
             client_secret: s.exposed(OIDC_SECRET).into(),
             scopes: s.list("console.oidc.scopes").to_vec(),

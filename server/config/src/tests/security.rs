@@ -218,7 +218,7 @@ fn mistakes_are_errors_or_warnings() {
 fn secrets_are_in_no_report_description_or_debug_text() {
     let secrets = table::broker().filter(|row| row.secret).map(|row| row.name);
     let mut lines = Vec::from_iter(secrets.map(|name| format!("{name}={SECRET}")));
-    assert_eq!(lines.len(), 12);
+    assert_eq!(lines.len(), 13);
     lines.extend(
         [
             "listener.name.sasl_ssl.plain.sasl.jaas.config=a.B required password=hunter2;",
