@@ -94,6 +94,7 @@ def test_habits(site):
     assert confluent_kafka.libversion()[0] in one["version"], one
     assert one["open_connections"] > 0 and one["batch_bytes"] > 1000, one
     expect(list(by_id(node, "--group", "eager-group")), ["eager"], "the members of a group")
+    expect(by_id(node, "--group", "eager-group", "--client-id", "good"), {}, "no such member")
     for address, wanted in (("127.0.0.1", ["good"]), ("127.0.0.9", [])):
         expect(list(by_id(node, "--client-id", "good", "--address", address)), wanted, address)
     text = node.cli("client", "list")
@@ -102,6 +103,7 @@ def test_habits(site):
     del good, tiny
     for flags, code, words in (
         (["--topic", "none"], 1, "there is no topic `none`"),
+        (["--group", "eagre-group"], 1, "there is no group `eagre-group`"),
         (["--address", "here"], 2, "--address"),
         (["--rows", "0"], 2, "--rows"),
     ):

@@ -7,6 +7,7 @@ use corelog_wire::messages::clients::{ClientCounts, ClientRow};
 use serde::Serialize;
 
 use super::habits::{self, Habit};
+use super::window::Window;
 
 /// Times are milliseconds since 1970.
 #[derive(Debug, Default, Serialize)]
@@ -37,6 +38,10 @@ pub(super) struct Client {
     pub(super) has_more_topics: bool,
     pub(super) groups: BTreeSet<String>,
     pub(super) habits: Vec<Habit>,
+    /// The brokers' work for it per second, over the time of the other rates.
+    #[serde(skip)]
+    pub(super) load: f64,
+    /// Their work in the last five to ten minutes.
     #[serde(skip)]
     pub(super) weight: u64,
 }
@@ -68,16 +73,11 @@ impl Flow {
         self.bytes_in_per_second + self.bytes_out_per_second
     }
 
-    fn add(&mut self, row: &ClientRow, [bytes_in, bytes_out, records_in]: [i64; 3]) {
-        self.bytes_in_per_second += rate(row, bytes_in);
-        self.bytes_out_per_second += rate(row, bytes_out);
-        self.records_in_per_second += rate(row, records_in);
+    fn add(&mut self, [bytes_in, bytes_out, records_in]: [f64; 3]) {
+        self.bytes_in_per_second += bytes_in;
+        self.bytes_out_per_second += bytes_out;
+        self.records_in_per_second += records_in;
     }
-}
-
-/// Each broker has measured for another time.
-fn rate(row: &ClientRow, count: i64) -> f64 {
-    count as f64 * 1e3 / row.current_ms.max(1) as f64
 }
 
 fn time(now_ms: i64, ms_ago: i64) -> Option<i64> {
@@ -120,16 +120,19 @@ impl Client {
 
     fn sum(rows: &[(i32, &ClientRow)], now_ms: i64) -> Client {
         let (mut client, mut recent) = (Client::named(rows[0].1), ClientCounts::default());
+        let window = Window::of(rows);
         for &(broker, row) in rows {
+            let rate = |count: i64| window.rate(row, count);
             let current = &row.current;
             add_counts(&mut recent, &row.recent);
             client.brokers.push(broker);
             client.open_connections = client.open_connections.saturating_add(row.open_connections);
             client.last_seen_ms = client.last_seen_ms.max(time(now_ms, row.idle_ms).unwrap_or(0));
-            client.flow.add(row, [current.bytes_in, current.bytes_out, current.records_in]);
-            client.requests_per_second += rate(row, current.requests);
-            client.connections_per_second += rate(row, current.connections);
-            client.commits_per_second += rate(row, current.commits);
+            client.flow.add([current.bytes_in, current.bytes_out, current.records_in].map(rate));
+            client.load += rate(weight(current).cast_signed());
+            client.requests_per_second += rate(current.requests);
+            client.connections_per_second += rate(current.connections);
+            client.commits_per_second += rate(current.commits);
             let error = |time_ms| LastError { time_ms, name: row.last_error.name() };
             client.last_error =
                 client.last_error.max(time(now_ms, row.last_error_ms_ago).map(error));
@@ -142,7 +145,7 @@ impl Client {
             batch_bytes: recent.bytes_in.checked_div(recent.batches_in),
             errors: recent.errors,
             throttled_ms: recent.throttled_ms,
-            topics: topics(rows, now_ms),
+            topics: topics(rows, window, now_ms),
             habits: if is_application { habits::find(&recent) } else { Vec::new() },
             weight: weight(&recent),
             ..client
@@ -151,7 +154,7 @@ impl Client {
 }
 
 /// Those that it has written to or read. A commit alone is neither.
-fn topics(rows: &[(i32, &ClientRow)], now_ms: i64) -> Vec<Topic> {
+fn topics(rows: &[(i32, &ClientRow)], window: Window, now_ms: i64) -> Vec<Topic> {
     let mut all = BTreeMap::new();
     for (_, row) in rows {
         for used in row.topics.iter().filter(|used| used.write_ms_ago.max(used.read_ms_ago) >= 0) {
@@ -159,7 +162,8 @@ fn topics(rows: &[(i32, &ClientRow)], now_ms: i64) -> Vec<Topic> {
             let topic = all.entry(&used.name).or_insert_with(new);
             topic.last_write_ms = topic.last_write_ms.max(time(now_ms, used.write_ms_ago));
             topic.last_read_ms = topic.last_read_ms.max(time(now_ms, used.read_ms_ago));
-            topic.flow.add(row, [used.bytes_in, used.bytes_out, used.records_in]);
+            let counts = [used.bytes_in, used.bytes_out, used.records_in];
+            topic.flow.add(counts.map(|count| window.rate(row, count)));
         }
     }
     let mut all = Vec::from_iter(all.into_values());

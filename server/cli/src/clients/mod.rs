@@ -3,16 +3,18 @@
 mod client;
 mod habits;
 mod page;
+mod window;
 
 use std::net::IpAddr;
 
 use clap::{Args, Subcommand, ValueEnum};
 use corelog_wire::messages::clients::ClientQuery;
 use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
+use corelog_wire::messages::list_groups::ListGroupsRequest;
 
-use crate::client::ClientArguments;
+use crate::client::{ClientArguments, connect};
 use crate::cluster::each_broker;
-use crate::failure::Failure;
+use crate::failure::{Failure, check};
 use crate::output::print;
 use crate::{acl, clock};
 use page::{Page, Selection};
@@ -92,7 +94,26 @@ pub(super) fn run(ClientCommand::List(arguments): &ClientCommand) -> Result<(), 
         order: *sort,
         rows: *rows as usize,
     };
-    print(client.output, &Page::new(answers, &selection, clock::now().0))
+    let page = Page::new(answers, &selection, clock::now().0);
+    // A deleted group still has its former clients, and a failed check proves nothing.
+    if let Some(name) = group
+        && page.is_surely_empty()
+        && matches!(has_group(&client.bootstrap, name), Ok(false))
+    {
+        return Err(Failure::NoGroup(name.clone()));
+    }
+    print(client.output, &page)
+}
+
+/// Asks for the list, which has groups of all types. A search for the group's coordinator would
+/// create the topic of offsets.
+fn has_group(bootstrap: &str, name: &str) -> Result<bool, Failure> {
+    let found = connect(bootstrap)?.ask_all(|cluster, node| {
+        let response = cluster.broker(node)?.call(&ListGroupsRequest::default())?;
+        check(response.error_code, None, || format!("groups of broker {node}"))?;
+        Ok(response.groups.iter().any(|group| *group.group_id == *name))
+    })?;
+    Ok(found.contains(&true))
 }
 
 impl ListArguments {

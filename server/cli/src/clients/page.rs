@@ -15,6 +15,9 @@ use crate::output::{Table, counted, duration, size};
 /// Topics that a cell names.
 const NAMED: usize = 2;
 
+/// A broker's report has only the error's code.
+const DENIAL_HINT: &str = "; the lines `audit: denied` in the brokers' logs name what was denied";
+
 const HEAD: [&str; 14] = [
     "client id",
     "principal",
@@ -92,13 +95,19 @@ impl Page {
         }
         clients.sort_by(|one, other| {
             let ties = || (other.weight, other.last_seen_ms).cmp(&(one.weight, one.last_seen_ms));
-            wanted.rank(other).total_cmp(&wanted.rank(one)).then_with(ties)
+            let rank = wanted.rank(other).total_cmp(&wanted.rank(one));
+            rank.then(other.load.total_cmp(&one.load)).then_with(ties)
         });
         let more_clients = clients.len().saturating_sub(wanted.rows);
         clients.truncate(wanted.rows);
         let brokers = Vec::from_iter(answers.into_iter().map(Broker::new));
         let gaps = brokers.iter().flat_map(Broker::gaps).collect();
         Page { time_ms: now_ms, clients, more_clients, brokers, gaps }
+    }
+
+    /// Whether every broker has answered, and no client matches.
+    pub(super) fn is_surely_empty(&self) -> bool {
+        self.clients.is_empty() && self.brokers.iter().all(|broker| broker.error.is_none())
     }
 
     fn row(&self, client: &Client) -> Vec<String> {
@@ -145,7 +154,9 @@ impl Page {
         }
         error.into_iter().try_for_each(|error| {
             let ago = duration(self.time_ms - error.time_ms);
-            write!(f, "\n- its last error was {}, {ago} ago", error.name)
+            let is_denial = error.name.ends_with("_AUTHORIZATION_FAILED");
+            let hint = if is_denial { DENIAL_HINT } else { "" };
+            write!(f, "\n- its last error was {}, {ago} ago{hint}", error.name)
         })
     }
 }
@@ -213,6 +224,7 @@ impl fmt::Display for Page {
 
 #[cfg(test)]
 mod tests {
+    use corelog_wire::error_code::ErrorCode;
     use corelog_wire::messages::clients::{ClientCounts, ClientRow, ClientTopic};
 
     use super::*;
@@ -256,16 +268,51 @@ mod tests {
     #[test]
     fn clients_are_summed_over_the_brokers_and_then_selected() {
         for (selection, expected, more) in [
-            (ALL, "spread:120 big:100000 commits:0 service:0", 0),
+            (ALL, "spread:40 big:100000 commits:0 service:0", 0),
             (Selection { order: Order::Bytes, rows: 1, ..ALL }, "big:100000", 3),
-            (Selection { needs_habit: true, ..ALL }, "spread:120", 0),
+            (Selection { needs_habit: true, ..ALL }, "spread:40", 0),
             (Selection { group: Some("g"), ..ALL }, "commits:0", 0),
-            (Selection { has_topic: true, ..ALL }, "spread:12 big:10000 service:0", 0),
+            (Selection { has_topic: true, ..ALL }, "spread:4 big:10000 service:0", 0),
         ] {
             let page = page(&selection);
             let word = |one: &Client| format!("{}:{}", one.client_id, one.flow.bytes_in_per_second);
             assert_eq!(Vec::from_iter(page.clients.iter().map(word)).join(" "), expected);
             assert_eq!(page.more_clients, more);
+        }
+    }
+
+    fn page_of(clients: Vec<ClientRow>) -> Page {
+        Page::new(vec![(1, Ok(ClientReport { clients, ..ClientReport::default() }))], &ALL, 5_000)
+    }
+
+    #[test]
+    fn present_load_ranks_above_earlier_load() {
+        let counts =
+            |requests, connections| ClientCounts { requests, connections, ..Default::default() };
+        let client = |id: &str, seconds, current, recent| ClientRow {
+            current,
+            recent,
+            ..row(id, seconds, 0, 0)
+        };
+        let page = page_of(vec![
+            client("ended", 60, counts(0, 0), counts(90_000, 1)),
+            client("commands", 60, counts(210, 60), counts(2_100, 600)),
+            client("new", 10, counts(400, 1), counts(400, 1)),
+        ]);
+        let ids = Vec::from_iter(page.clients.iter().map(|one| one.client_id.as_str()));
+        assert_eq!(ids, ["new", "commands", "ended"]);
+    }
+
+    #[test]
+    fn a_denial_points_to_the_audit_log() {
+        for (last_error, points) in
+            [(ErrorCode::TopicAuthorizationFailed, true), (ErrorCode::MessageTooLarge, false)]
+        {
+            let recent = ClientCounts { errors: 1, ..ClientCounts::default() };
+            let failed =
+                ClientRow { recent, last_error, last_error_ms_ago: 0, ..row("c", 1, 0, 0) };
+            let text = page_of(vec![failed]).to_string();
+            assert_eq!(text.contains("`audit: denied`"), points, "{text}");
         }
     }
 
