@@ -109,6 +109,8 @@ def test_times_outlast_stops_and_no_lost_use_makes_a_topic_unused(site):
     node.kill()
     node.start()
     expect(times(node)["saved"], saved, "the times after kill -9")
+    assert listed(node)["saved"]["is_use_partial"], "a later use may be lost"
+    assert " ago or later\n" in node.cli("topic", "describe", "saved")
     assert listed(node)["late"]["idle_ms"] <= now_ms() - written, "a lost write counts as none"
     assert "stopped without saving" in unused(node, LONG)[1]["idle"]
 

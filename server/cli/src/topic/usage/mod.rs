@@ -10,6 +10,7 @@ use corelog_wire::messages::usage::{TopicUsage, UsageQuery};
 
 use crate::bulk::Gaps;
 use crate::client::{Cluster, Topic, open_within};
+use crate::clock;
 use crate::cluster::nodes::{BULK, QUICK, symptom};
 use crate::cluster::survey::in_parallel;
 use crate::failure::Failure;
@@ -31,7 +32,7 @@ pub(super) struct Patience {
 impl Patience {
     /// Where the use is only shown beside other things, which a stalled broker must not hold up.
     pub(super) const BRIEF: Patience =
-        Patience { login: Duration::from_millis(1_500), answer: Duration::from_millis(1_500) };
+        Patience { login: QUICK, answer: QUICK };
     /// Where the use is the question.
     pub(super) const LONG: Patience = Patience { login: QUICK, answer: BULK };
 }
@@ -107,7 +108,7 @@ fn verdict(topic: &Topic, reports: &BTreeMap<i32, Report>) -> Verdict {
     let seen = reports.iter().filter_map(|(id, Report { unbroken_ms, topics })| {
         Some((*id, Seen { usage: topics.get(&topic.id.0)?, unbroken_ms: *unbroken_ms }))
     });
-    Verdict::new(&hosts(topic), &seen.collect())
+    Verdict::new(&hosts(topic), &seen.collect(), clock::now().0)
 }
 
 /// `None` from a broker that does not know the query.

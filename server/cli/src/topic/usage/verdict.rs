@@ -18,6 +18,18 @@ pub(super) struct Seen<'a> {
     pub(super) unbroken_ms: i64,
 }
 
+impl Seen<'_> {
+    /// The span since the last use here. A crash also loses the time that the broker has run since
+    /// its last save, so only the wall clock tells the age of an earlier use. That clock may jump,
+    /// and must never prove a topic unused.
+    fn age_ms(&self, now_ms: i64) -> Option<i64> {
+        let idle_ms = known(self.usage.idle_ms)?;
+        let last_ms = self.usage.last_write_ms.max(self.usage.last_read_ms);
+        let precedes_crash = known(self.unbroken_ms).is_some_and(|span| span <= idle_ms);
+        Some(if precedes_crash { idle_ms.max(now_ms.saturating_sub(last_ms)) } else { idle_ms })
+    }
+}
+
 /// Why nothing is certain before some time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::topic) enum Doubt {
@@ -50,15 +62,18 @@ pub(in crate::topic) struct Verdict {
     /// In milliseconds since 1970, by the broker's clock; null if none is known.
     last_write_ms: Option<i64>,
     last_read_ms: Option<i64>,
-    /// Whether there may be later ones, which a missing report would have.
+    /// Whether there may be later ones, which a missing report has, or a crash has lost.
     is_use_partial: bool,
     /// For how long every use has been recorded; null if that is unknown.
     watched_ms: Option<i64>,
     /// For how long the topic was certainly not used; null if that is unknown.
     idle_ms: Option<i64>,
-    /// The span since the last known use.
+    /// `is_use_partial` for the write and for the read.
     #[serde(skip)]
-    used_ms: Option<i64>,
+    may_be_later: [bool; 2],
+    /// The span since the last known use, by [`Seen::age_ms`].
+    #[serde(skip)]
+    age_ms: Option<i64>,
     /// What limits `watched_ms`.
     #[serde(skip)]
     doubt: Doubt,
@@ -70,7 +85,7 @@ fn known(number: i64) -> Option<i64> {
 
 impl Verdict {
     /// `hosts` are the brokers with replicas, and `seen` has the brokers that know the topic.
-    pub(super) fn new(hosts: &BTreeSet<i32>, seen: &BTreeMap<i32, Seen<'_>>) -> Verdict {
+    pub(super) fn new(hosts: &BTreeSet<i32>, seen: &BTreeMap<i32, Seen<'_>>, now_ms: i64) -> Verdict {
         let usages = || seen.values().map(|it| it.usage);
         let used_ms = usages().filter_map(|it| known(it.idle_ms)).min();
         let current = hosts.iter().map(|id| watched(*id, seen).unwrap_or((0, Doubt::Silent(*id))));
@@ -85,20 +100,30 @@ impl Verdict {
         let is_lost =
             matches!(certain.1, Doubt::Left(_)) && used_ms.is_none_or(|ms| ms > certain.0);
         let watched_ms = (!is_blind).then_some(certain.0);
+        let last_write_ms = usages().filter_map(|it| known(it.last_write_ms)).max();
+        let last_read_ms = usages().filter_map(|it| known(it.last_read_ms)).max();
+        let left = usages().flat_map(|it| &it.former_hosts).map(|host| &host.broker_id);
+        let crash_ms =
+            hosts.iter().chain(left).filter_map(|id| known(seen.get(id)?.unbroken_ms)).min();
+        let may_be_later = [last_write_ms, last_read_ms].map(|last| {
+            let age_ms = last.map(|ms| now_ms.saturating_sub(ms).max(used_ms.unwrap_or(0)));
+            is_blind || is_lost || age_ms.zip(crash_ms).is_some_and(|(age, crash)| age >= crash)
+        });
         Verdict {
-            last_write_ms: usages().filter_map(|it| known(it.last_write_ms)).max(),
-            last_read_ms: usages().filter_map(|it| known(it.last_read_ms)).max(),
-            is_use_partial: is_blind || is_lost,
+            last_write_ms,
+            last_read_ms,
+            is_use_partial: may_be_later.contains(&true),
             watched_ms,
             idle_ms: watched_ms.map(|span| used_ms.map_or(span, |ms| ms.min(span))),
-            used_ms,
+            may_be_later,
+            age_ms: seen.values().filter_map(|it| it.age_ms(now_ms)).min(),
             doubt: certain.1,
         }
     }
 
     /// Whether the topic was unused for so long, or why that cannot be said.
     pub(in crate::topic) fn is_unused(&self, period_ms: i64) -> Result<bool, Doubt> {
-        if self.used_ms.is_some_and(|ms| ms < period_ms) {
+        if self.age_ms.is_some_and(|ms| ms < period_ms) {
             return Ok(false);
         }
         self.idle_ms.filter(|ms| *ms >= period_ms).map(|_| true).ok_or(self.doubt)
@@ -106,8 +131,9 @@ impl Verdict {
 
     /// The last write and the last read.
     pub(in crate::topic) fn words(&self, now_ms: i64) -> [String; 2] {
-        let later = if self.is_use_partial { " or later" } else { "" };
-        [self.last_write_ms, self.last_read_ms].map(|last| match (last, self.watched_ms) {
+        let [write, read] = self.may_be_later.map(|may| if may { " or later" } else { "" });
+        let uses = [(self.last_write_ms, write), (self.last_read_ms, read)];
+        uses.map(|(last, later)| match (last, self.watched_ms) {
             (Some(ms), _) => format!("{} ago{later}", duration(now_ms.saturating_sub(ms).max(0))),
             (None, Some(span)) => format!("none in {}", duration(span)),
             (None, None) => "?".to_owned(),
@@ -150,7 +176,7 @@ mod tests {
         let usages = Vec::from_iter(rows.iter().map(usage));
         let seen = rows.iter().zip(&usages);
         let seen = seen.map(|(row, usage)| (row.0, Seen { usage, unbroken_ms: row.3 * DAY }));
-        Verdict::new(&[1, 2].into(), &seen.collect())
+        Verdict::new(&[1, 2].into(), &seen.collect(), NOW)
     }
 
     #[test]
@@ -161,7 +187,7 @@ mod tests {
             (&[one, (2, 30, 90, -1)], None, Ok(true), "30 d ago"),
             (&[(1, 50, 90, -1), (2, 29, 90, -1)], None, Ok(false), "29 d ago"),
             (&[one, (2, -1, 29, -1)], None, Err(Young), "none in 29 d"),
-            (&[one, (2, 50, 90, 3)], None, Err(Crashed(2)), "50 d ago"),
+            (&[one, (2, 50, 90, 3)], None, Err(Crashed(2)), "50 d ago or later"),
             (&[one, (2, -1, 90, 31)], None, Ok(true), "none in 31 d"),
             (&[one, three], None, Err(Silent(2)), "?"),
             (&[(1, 2, 90, -1)], None, Ok(false), "2 d ago or later"),
@@ -180,5 +206,29 @@ mod tests {
             assert_eq!(found.words(NOW)[0], written, "{reports:?} {left:?}");
         }
         assert_eq!(verdict(&[one, two], None, true).is_unused(DAY), Err(Unmetered));
+    }
+
+    #[test]
+    fn a_use_before_a_crash_is_marked_and_has_its_age_by_the_clock() {
+        // Days since the write and the read, and idle days by a broker that crashed 3 days ago.
+        for (write, read, idle, expected, words) in [
+            (50, 60, 3, Err(Crashed(1)), ["50 d ago or later", "60 d ago or later"]),
+            (50, 5, 4, Ok(false), ["50 d ago or later", "5 d ago or later"]),
+            (2, 60, 2, Ok(false), ["2 d ago", "60 d ago or later"]),
+            (2, 2, 2, Ok(false), ["2 d ago", "2 d ago"]),
+        ] {
+            let usage = TopicUsage {
+                last_write_ms: NOW - write * DAY,
+                last_read_ms: NOW - read * DAY,
+                idle_ms: idle * DAY,
+                watched_ms: 90 * DAY,
+                ..TopicUsage::default()
+            };
+            let seen = [(1, Seen { usage: &usage, unbroken_ms: 3 * DAY })];
+            let found = Verdict::new(&[1].into(), &seen.into(), NOW);
+            assert_eq!(found.is_unused(30 * DAY), expected, "{words:?}");
+            assert_eq!(found.words(NOW), words);
+            assert_eq!(found.is_use_partial, words[1].ends_with("or later"));
+        }
     }
 }
