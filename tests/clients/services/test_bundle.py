@@ -64,6 +64,7 @@ def test_a_cluster_that_falls_apart(site, tmp_path):
     # Each listener of the paused node gets 5 s.
     hurried = Bundle.take(first.command(*BUNDLE, "--timeout=8s"), tmp_path)
     assert any("raise --timeout" in why for why in hurried.missing.values()), hurried.missing
+    assert any("cluster status" in why for why in hurried.missing.values()), hurried.missing
 
     # Without a quorum, the broker of a restarted node does not listen.
     second.kill()

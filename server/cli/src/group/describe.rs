@@ -268,6 +268,9 @@ impl fmt::Display for GroupDescription {
                 f,
                 "\n\nthe lag is unknown in {partitions} with records but no committed offset"
             )?;
+            if self.pace.is_some() {
+                f.write_str(", and the rates leave out what is written there")?;
+            }
         }
         write!(f, "{}", self.gaps)?;
         match self.rebalances.as_slice() {
@@ -344,6 +347,17 @@ mod tests {
             tasks: None,
             uncommitted_partitions: 0,
             gaps: Gaps::default(),
+        }
+    }
+
+    #[test]
+    fn rates_that_lack_partitions_say_so() {
+        for (is_measured, count, is_said) in [(true, 2, true), (true, 0, false), (false, 2, false)]
+        {
+            let mut described = described(group(Vec::new()), &Committed::new());
+            described.pace = is_measured.then(Pace::default);
+            described.uncommitted_partitions = count;
+            assert_eq!(described.to_string().contains("the rates leave out"), is_said);
         }
     }
 

@@ -29,6 +29,7 @@ enum Trend {
 
 /// Sums over the group's topics.
 #[derive(Debug, PartialEq, Serialize)]
+#[cfg_attr(test, derive(Default))]
 pub(super) struct Pace {
     read_per_second: f64,
     written_per_second: f64,

@@ -89,7 +89,8 @@ impl Collection {
             Err(failure) => _ = admitted.send(Err(failure)),
         };
         thread::Builder::new().spawn(inherit(run)).map_err(Failure::Thread)?;
-        let late = format!("{addresses} has not responded in time; raise --timeout");
+        let late =
+            format!("{addresses} has not responded in time; name another node, or raise --timeout");
         admission.recv_timeout(timeout).map_err(|_| Failure::Declined(late))??;
         Ok(Collection { events, deadline })
     }

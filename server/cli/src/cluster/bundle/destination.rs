@@ -45,6 +45,11 @@ fn give_name(draft: &Path, path: &Path) -> io::Result<()> {
 
 fn failure(path: &Path, error: io::Error) -> Failure {
     match error.kind() {
+        ErrorKind::AlreadyExists if path.is_dir() => Failure::Declined(format!(
+            "{} is a directory; name a file, such as {}",
+            path.display(),
+            path.join("bundle.tar.gz").display()
+        )),
         ErrorKind::AlreadyExists => {
             Failure::Declined(format!("{} exists; remove it, or name another file", path.display()))
         }
@@ -55,6 +60,12 @@ fn failure(path: &Path, error: io::Error) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn nobody_is_told_to_remove_a_directory() {
+        let refused = check(Path::new(".")).expect_err("it is no file").to_string();
+        assert!(refused.ends_with("is a directory; name a file, such as ./bundle.tar.gz"));
+    }
 
     #[test]
     fn a_file_that_appears_after_the_check_stays() {

@@ -113,7 +113,10 @@ fn write(
         progress::set(format_args!("waiting for {}", counted(index.awaited(), "file")));
     }
     let waited = humantime::format_duration(*timeout);
-    index.close(&format!("it has not arrived within {waited}; raise --timeout"));
+    index.close(&format!(
+        "it has not arrived within {waited}; `corelog cluster status` shows whether a node is \
+         stalled; if it is only slow, raise --timeout"
+    ));
     archive.add(index::FILE, &contents::json(&index))?;
     archive.finish()?;
     Ok(index)

@@ -11,6 +11,7 @@ use corelog_wire::messages::changes::ChangeQuery;
 
 use super::survey::first_to_respond;
 use crate::client::ClientArguments;
+use crate::escape::Escaped;
 use crate::failure::Failure;
 use crate::output::{print, print_warning};
 use crate::place::Place;
@@ -18,6 +19,10 @@ use ask::Source;
 use page::Page;
 
 #[derive(Debug, Args)]
+#[command(
+    after_help = "For the changes of a group or a user, give --resource NAME. For those that \
+                        a user has made, give --principal NAME."
+)]
 pub(crate) struct ChangesArguments {
     /// Only changes from this time on, such as 2h (ago), 2026-01-31 or 2026-01-31T12:00:00Z
     #[arg(long, value_name = "TIME", value_parser = time)]
@@ -25,7 +30,7 @@ pub(crate) struct ChangesArguments {
     /// Only changes before this time
     #[arg(long, value_name = "TIME", value_parser = time)]
     until: Option<i64>,
-    /// Only changes by this principal; alice stands for User:alice
+    /// Only changes made by this user or other principal; alice stands for User:alice
     #[arg(long, value_name = "NAME")]
     principal: Option<String>,
     /// Only changes of these kinds
@@ -86,12 +91,24 @@ impl ChangesArguments {
     }
 }
 
+/// For a principal whose type is `User` in other letters, which matches no user.
+fn spelling_hint(principal: &str) -> Option<String> {
+    let (kind, name) = principal.split_once(':')?;
+    (kind != "User" && kind.eq_ignore_ascii_case("User"))
+        .then(|| format!("principals are case-sensitive; try --principal User:{}", Escaped(name)))
+}
+
 pub(super) fn run(arguments: &ChangesArguments) -> Result<(), Failure> {
     let (query, client) = (arguments.query()?, &arguments.client);
     let mut source = Source::find(first_to_respond(&client.bootstrap)?)?;
     let (changes, has_more) = source.list(&query, arguments.limit as usize)?;
     if !source.state.is_recorded {
         print_warning(CHANGES_NOT_RECORDED);
+    }
+    if changes.is_empty()
+        && let Some(hint) = arguments.principal.as_deref().and_then(spelling_hint)
+    {
+        print_warning(hint);
     }
     let page = Page::new(source, &query, changes, has_more);
     page.warnings().for_each(print_warning);
@@ -101,6 +118,16 @@ pub(super) fn run(arguments: &ChangesArguments) -> Result<(), Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_user_in_other_letters_gets_a_hint() {
+        for text in ["user:alice", "USER:alice"] {
+            assert!(spelling_hint(text).is_some_and(|it| it.ends_with(" User:alice")), "{text}");
+        }
+        for text in ["User:alice", "alice", "Group:ops"] {
+            assert_eq!(spelling_hint(text), None, "{text}");
+        }
+    }
 
     #[test]
     fn a_time_is_a_span_or_a_date() {

@@ -63,6 +63,7 @@ fn write(path: &Path, facts: &Facts) -> Result<String, Failure> {
     let declined = |why| Failure::Declined(format!("{} is not written: {why}", path.display()));
     let text = template::broker(facts).map_err(declined)?;
     let failed = |error: io::Error| match error.kind() {
+        io::ErrorKind::AlreadyExists if path.is_dir() => declined("it is a directory; name a file"),
         io::ErrorKind::AlreadyExists => declined("it exists; remove it, or name another file"),
         _ => Failure::Write { path: path.to_owned(), error },
     };

@@ -31,8 +31,7 @@ pub(super) struct Patience {
 
 impl Patience {
     /// Where the use is only shown beside other things, which a stalled broker must not hold up.
-    pub(super) const BRIEF: Patience =
-        Patience { login: QUICK, answer: QUICK };
+    pub(super) const BRIEF: Patience = Patience { login: QUICK, answer: QUICK };
     /// Where the use is the question.
     pub(super) const LONG: Patience = Patience { login: QUICK, answer: BULK };
 }

@@ -85,7 +85,11 @@ fn known(number: i64) -> Option<i64> {
 
 impl Verdict {
     /// `hosts` are the brokers with replicas, and `seen` has the brokers that know the topic.
-    pub(super) fn new(hosts: &BTreeSet<i32>, seen: &BTreeMap<i32, Seen<'_>>, now_ms: i64) -> Verdict {
+    pub(super) fn new(
+        hosts: &BTreeSet<i32>,
+        seen: &BTreeMap<i32, Seen<'_>>,
+        now_ms: i64,
+    ) -> Verdict {
         let usages = || seen.values().map(|it| it.usage);
         let used_ms = usages().filter_map(|it| known(it.idle_ms)).min();
         let current = hosts.iter().map(|id| watched(*id, seen).unwrap_or((0, Doubt::Silent(*id))));

@@ -39,7 +39,7 @@ function Figures({ group: { members, partitions, rebalances, uncommitted_partiti
       value=${bound(age(isAgeKnown ? oldest : null), isAgePartial)}
       hint="Oldest unread record"
     />
-    <${PaceStats} pace=${pace} />
+    <${PaceStats} pace=${pace} isPartial=${Boolean(uncommitted_partitions)} />
     <${Stat} label="Members" value=${integer(members.length)} />
     <${Stat}
       label="Partitions"

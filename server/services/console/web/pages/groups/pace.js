@@ -26,14 +26,15 @@ function outlook(pace) {
   return `Over the last ${duration(pace.measured_seconds * 1000)}`;
 }
 
-/** @param {{pace: Pace | null}} props */
-export function PaceStats({ pace }) {
+/** @param {{pace: Pace | null, isPartial?: boolean}} props */
+export function PaceStats({ pace, isPartial = false }) {
   const trend = pace?.trend ?? "";
+  const scope = isPartial ? " in committed partitions" : "";
   return html`
     <${Stat}
       label="Records read"
       value=${rate(pace?.read_per_second)}
-      hint=${pace && `${rate(pace.written_per_second)} written`}
+      hint=${pace && `${rate(pace.written_per_second)} written${scope}`}
     />
     <${Stat}
       label="Trend"
