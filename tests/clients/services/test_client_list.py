@@ -130,13 +130,22 @@ def test_handoffs_floods_and_hostile_names(site):
             link.call("Metadata", 1, Topics=[])
     report = listing(node, "--rows", "9000")
     names = [one["client_id"] for one in report["clients"]]
-    assert names[0] == "moves" and {HOSTILE, ""} < set(names), names[:9]
+    assert {"moves", HOSTILE, ""} < set(names), names[:9]
     assert len(names) < 2010 and 255 < max(map(len, names)) < 300, len(names)
     assert report["brokers"][0]["forgotten_clients"] > 2400, report["brokers"]
     text = node.cli("client", "list", "--rows", "9000")
     assert "had no room for" in text and text.isascii() and "\x1b" not in text, text[-500:]
     assert "forged" in text and "\nforged" not in text
     assert "more; --rows shows them" in node.cli("client", "list")
+    # The order is by present load, and the flood may have outlasted the earlier one.
+    with contextlib.closing(NamedLink(node, "client", None)) as link:
+        link.name = "moves"
+
+        def first():
+            expect({link.produce("orders", 0) for _ in range(600)}, {0}, "results")
+            return listing(node)["clients"][0]["client_id"]
+
+        eventually(first, "moves", "the busiest client", WAIT_S)
 
 
 def test_a_cluster_with_rights(site):
