@@ -80,7 +80,7 @@ mod tests {
     fn groups_are_a_bounded_set() {
         let groups = Groups::new(["b", "a:1", "b"]).expect("few");
         assert_eq!(groups.principals(), ["Group:a:1", "Group:b"]);
-        assert_eq!(Groups::new(groups.names()), Ok(groups.clone()));
+        assert_eq!(Groups::new(groups.names()).as_ref(), Ok(&groups));
         assert_eq!(Groups::new([""; 0]), Ok(Groups::default()));
         let many = |count| Groups::new((0..count).map(|it: usize| it.to_string())).is_ok();
         assert_eq!([MAX_GROUPS, MAX_GROUPS + 1].map(many), [true, false]);
