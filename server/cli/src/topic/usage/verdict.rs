@@ -148,7 +148,8 @@ impl Verdict {
 /// The span in which a broker has seen every use on itself.
 fn watched(id: i32, seen: &BTreeMap<i32, Seen<'_>>) -> Option<(i64, Doubt)> {
     let Seen { usage, unbroken_ms } = seen.get(&id)?;
-    let crashed = known(*unbroken_ms).filter(|span| *span < usage.watched_ms);
+    // The two are equal if the last save before the crash was the first that had the topic.
+    let crashed = known(*unbroken_ms).filter(|span| *span <= usage.watched_ms);
     Some(crashed.map_or((usage.watched_ms, Doubt::Young), |span| (span, Doubt::Crashed(id))))
 }
 
@@ -186,12 +187,13 @@ mod tests {
     #[test]
     fn a_topic_is_unused_only_if_every_broker_that_had_it_says_so() {
         let [one, two, three] = [1, 2, 3].map(|id| (id, -1, 90, -1));
-        let rows: [(&[Row], _, _, _); 15] = [
+        let rows: [(&[Row], _, _, _); 16] = [
             (&[one, two], None, Ok(true), "none in 90 d"),
             (&[one, (2, 30, 90, -1)], None, Ok(true), "30 d ago"),
             (&[(1, 50, 90, -1), (2, 29, 90, -1)], None, Ok(false), "29 d ago"),
             (&[one, (2, -1, 29, -1)], None, Err(Young), "none in 29 d"),
             (&[one, (2, 50, 90, 3)], None, Err(Crashed(2)), "50 d ago or later"),
+            (&[one, (2, -1, 3, 3)], None, Err(Crashed(2)), "none in 3 d"),
             (&[one, (2, -1, 90, 31)], None, Ok(true), "none in 31 d"),
             (&[one, three], None, Err(Silent(2)), "?"),
             (&[(1, 2, 90, -1)], None, Ok(false), "2 d ago or later"),
