@@ -24,7 +24,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
     (
         "engine/metadata/src/",
-        &["autopilot", "settings", "balance", "placement", "mirror", "metadata", "acl"],
+        &["autopilot", "settings", "balance", "placement", "schedule", "mirror", "metadata", "acl"],
     ),
     ("engine/coordinator/src/", &["transaction", "group", "share"]),
     (

@@ -35,6 +35,6 @@ use corelog_base::{big_endian, invariant, little_endian};
 pub use corelog_base::{file, finding, id, limits, position, producer, record, steady_time};
 pub use corelog_coordinator::{group, share, transaction};
 pub use corelog_metadata::{
-    acl, autopilot, balance, metadata, mirror, placement, settings, tiered,
+    acl, autopilot, balance, metadata, mirror, placement, schedule, settings, tiered,
 };
 pub use corelog_remote as remote;

@@ -7,6 +7,7 @@ pub mod balance;
 pub mod metadata;
 pub mod mirror;
 pub mod placement;
+pub mod schedule;
 pub mod settings;
 
 use corelog_base::{big_endian, file, finding, id, limits, record, sorted, steady_time};
