@@ -261,6 +261,9 @@ pub struct GroupLag {
     /// The partitions in which the group is behind, and which `seconds` does not cover.
     #[serde(default)]
     pub unknown_ages: u64,
+    /// A share group's records that wait for another delivery, if all its coordinators tell.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waiting: Option<u64>,
 }
 
 impl GroupLag {

@@ -112,6 +112,7 @@ const OURS: &[&str] = &[
     "has_previous_ended",
     "activation",
     "has_due_letters",
+    "waiting_records",
     "include_autopilot",
     "file_system",
     "rate",

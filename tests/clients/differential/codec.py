@@ -15,8 +15,8 @@ JARS = CACHE / "reference-jars"
 NUMBERS = {"bool": ">?", "int8": ">b", "int16": ">h", "uint16": ">H", "int32": ">i", "int64": ">q",
            "float64": ">d"}
 NO_ID = uuid.UUID(int=0)
-# Corelog's own tagged fields, which Kafka skips: whether a share state has due dead letters.
-OWN_TAGS = {32062}
+# Corelog's own tagged fields, which Kafka skips: a share state's due letters and waiting records.
+OWN_TAGS = {32062, 32063}
 
 
 @dataclasses.dataclass

@@ -39,12 +39,13 @@ test("a queue shows its depth and holder, and its dead letters go back", async (
   const holding = work(1, "--exec", `until [ -e '${gate}' ]; do /bin/sleep 0.1; done`);
   const page = await open(`/groups?name=${name}`);
   try {
-    await eventually(async () => (await rows(page))[0]?.slice(2, 6), ["2", "1", "1", "1"]);
-    const [[age, deliveries, holder]] = (await rows(page)).map((cells) => cells.slice(6));
+    // The depth, the waiting and the acquired records, the redeliveries, and the oldest offset.
+    await eventually(async () => (await rows(page))[0]?.slice(2, 7), ["2", "1", "1", "1", "1"]);
+    const [[age, deliveries, holder]] = (await rows(page)).map((cells) => cells.slice(7));
     const [member] = (await cli(["group", "describe", name])).members;
     assert.match(`${age}/${deliveries}`, /^2 h.*\/2$/);
     assert.ok(holder.startsWith(member.id), holder);
-    await see(page, "Share group", dead);
+    await see(page, "Share group", "Waiting", "Failed before", dead);
     await audit(page);
     await screenshot(page, "groups-queues");
     await visit(page, `/groups?name=${name}&tab=members`);

@@ -167,9 +167,11 @@ async fn fill(
                 leader_epoch,
                 start,
                 delivery_complete_count: complete,
+                waiting,
                 ..
             })) => {
                 (one.start_offset, one.leader_epoch) = (start.0, leader_epoch.0);
+                one.waiting_records = waiting.map_or(-1, i64::from);
                 if has_lag && start.0 >= 0 && complete >= 0 {
                     started.push(partition);
                     finished.push((topic, at, start.0.saturating_add(i64::from(complete))));

@@ -225,11 +225,13 @@ fn summary_result(partition: i32, outcome: Outcome) -> SummaryPartitionResult {
         start,
         delivery_complete_count,
         has_due_letters,
+        waiting,
     }) = outcome
     {
         (result.state_epoch, result.leader_epoch) = (state_epoch, leader_epoch.0);
         (result.start_offset, result.delivery_complete_count) = (start.0, delivery_complete_count);
         result.has_due_letters = has_due_letters;
+        result.waiting_records = waiting.map_or(-1, i64::from);
     }
     result
 }

@@ -148,5 +148,6 @@ fn summary(part: &SummaryPartitionResult) -> Result<Reply, StateError> {
         start: Offset(part.start_offset),
         delivery_complete_count: part.delivery_complete_count,
         has_due_letters: part.has_due_letters,
+        waiting: u32::try_from(part.waiting_records).ok(),
     })
 }

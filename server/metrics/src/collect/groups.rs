@@ -5,7 +5,6 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use corelog_core::group::lost_end::current_epoch;
 use corelog_core::group::request::{
     self as group, FetchRequest, GroupState, GroupType, Listing, ShareReply, ShareRequest,
 };
@@ -17,6 +16,7 @@ use corelog_core::share::{ShareKey, state};
 use corelog_core::tiered::is_tiered;
 use tokio::time::timeout;
 
+use super::commit::{Commit, by_topic, commits, waiting};
 use super::largest::Largest;
 use super::leaders::{Leaders, Ranges};
 use super::logs::Logs;
@@ -91,20 +91,6 @@ pub struct Lag {
     pub(super) unattended: Unattended,
     /// Only with [`Listed::Behind`].
     pub(super) positions: Vec<Position>,
-}
-
-/// A group's position in a partition.
-struct Commit {
-    topic: Arc<str>,
-    partition: TopicPartition,
-    /// The committed offset, or a share group's start offset.
-    offset: Offset,
-    /// The records at or above the offset that a share group has finished.
-    finished: u32,
-    /// Whether a share group has a record that waits for its dead letter.
-    has_due_letters: bool,
-    /// Whether the offset is from an earlier leader epoch, whose end the log may have lost.
-    is_unchecked: bool,
 }
 
 struct Survey<'a> {
@@ -300,6 +286,7 @@ impl Survey<'_> {
                         start: offset,
                         delivery_complete_count,
                         has_due_letters,
+                        waiting,
                         ..
                     })) => {
                         let finished = u32::try_from(delivery_complete_count).unwrap_or(0);
@@ -309,6 +296,7 @@ impl Survey<'_> {
                             offset,
                             finished,
                             has_due_letters,
+                            waiting,
                             is_unchecked: false,
                         };
                         commits.extend((offset.0 >= 0).then_some(commit));
@@ -407,6 +395,16 @@ impl Survey<'_> {
         }
     }
 
+    fn add_topic(&mut self, of: &Listing, lags: &[PartitionLag]) {
+        let sum =
+            |value: fn(&PartitionLag) -> u64| lags.iter().map(value).fold(0, u64::saturating_add);
+        let (group, topic) = (lags[0].group.clone(), lags[0].topic.clone());
+        let committed = sum(|lag| lag.committed.0.unsigned_abs());
+        let records = sum(|lag| lag.records);
+        self.topics.add(records, TopicLag { group, topic, committed, records });
+        self.note_position(of, lags);
+    }
+
     fn add(&mut self, of: &Listing, commits: Vec<Commit>) {
         let group: Arc<str> = shortened(of.group.as_str()).into();
         // Of a partition that is offline nobody knows how much is unread.
@@ -417,7 +415,7 @@ impl Survey<'_> {
         self.is_partial |= is_partial;
         let has_consumers = of.members > 0 && &*of.protocol_type == "consumer";
         let is_partial = is_partial || (has_consumers && commits.is_empty());
-        let mut lags = Vec::new();
+        let (mut lags, waiting) = (Vec::new(), waiting(&commits));
         for Commit { topic, partition, offset: committed, finished, .. } in commits {
             let Some((start, end)) = self.range(&partition) else { continue };
             let next = committed.max(start);
@@ -438,14 +436,7 @@ impl Survey<'_> {
             });
         }
         for of_topic in lags.chunk_by(|a, b| a.partition.topic == b.partition.topic) {
-            let sum = |value: fn(&PartitionLag) -> u64| {
-                of_topic.iter().map(value).fold(0, u64::saturating_add)
-            };
-            let (group, topic) = (group.clone(), of_topic[0].topic.clone());
-            let committed = sum(|lag| lag.committed.0.unsigned_abs());
-            let records = sum(|lag| lag.records);
-            self.topics.add(records, TopicLag { group, topic, committed, records });
-            self.note_position(of, of_topic);
+            self.add_topic(of, of_topic);
         }
         let records = lags.iter().map(|lag| lag.records).fold(0, u64::saturating_add);
         self.records = self.records.saturating_add(records);
@@ -453,8 +444,16 @@ impl Survey<'_> {
         let (group, has_members) = (group.to_string(), of.state != GroupState::Empty);
         let members = of.members as u64;
         let unknown_ages = lags.iter().filter(|lag| lag.records > 0).count() as u64;
-        let sum =
-            GroupLag { group, has_members, members, records, seconds, is_partial, unknown_ages };
+        let sum = GroupLag {
+            group,
+            has_members,
+            members,
+            records,
+            seconds,
+            is_partial,
+            unknown_ages,
+            waiting,
+        };
         self.groups.add(records, sum);
         lags.retain(|lag| lag.records > 0 || self.listed == Listed::Largest);
         lags.sort_by_key(|lag| Reverse(lag.records));
@@ -462,34 +461,4 @@ impl Survey<'_> {
             self.partitions.add((rank == 0 && lag.records > 0, lag.records), lag);
         }
     }
-}
-
-fn by_topic(commits: &[Commit]) -> impl Iterator<Item = &[Commit]> {
-    commits.chunk_by(|one, next| one.partition.topic == next.partition.topic)
-}
-
-/// The committed offsets that mean something: in topics that exist, and not negative.
-fn commits(image: &Image, topics: &[group::TopicOffsets]) -> Vec<Commit> {
-    let mut commits = Vec::new();
-    for offsets in topics {
-        let Some(topic) = image.topic(&offsets.topic) else { continue };
-        commits.extend(offsets.partitions.iter().filter_map(|(index, committed)| {
-            let current = current_epoch(image, &topic.name, *index);
-            let index = PartitionIndex(u32::try_from(*index).ok()?);
-            // Offsets of an earlier topic with the same name do not count.
-            let own = committed.as_ref().filter(|one| one.topic.is_none_or(|id| id == topic.id))?;
-            let offset = Some(own.offset).filter(|at| at.0 >= 0)?;
-            let is_unchecked = current.is_some_and(|(_, now)| own.unchecked_epoch(now).is_some());
-            let partition = TopicPartition { topic: topic.id, index };
-            Some(Commit {
-                topic: topic.name.clone(),
-                partition,
-                offset,
-                finished: 0,
-                has_due_letters: false,
-                is_unchecked,
-            })
-        }));
-    }
-    commits
 }

@@ -3,6 +3,7 @@
 mod ages;
 mod averages;
 mod collector;
+mod commit;
 mod controller;
 mod counters;
 mod disk;

@@ -253,6 +253,9 @@ pub(super) const FAMILIES: &[Family] = &[
     gauge("corelog_group_lag_complete", &["group"])
         .help("0 if the group's lags are lower bounds, since they lack a partition.")
         .of(|s, out| out.groups(s, |lag| Some(u8::from(!lag.is_age_partial())))),
+    gauge("corelog_share_waiting_records", &["group"])
+        .help("A share group's unfinished records of which a delivery has failed.")
+        .of(|s, out| out.groups(s, |lag| lag.waiting)),
     gauge("corelog_group_partition_lag_records", COMMIT)
         .help("The high watermark less the committed offset.")
         .of(|s, out| out.commits(s, |lag| Some(lag.records))),

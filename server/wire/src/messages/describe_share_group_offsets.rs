@@ -44,7 +44,7 @@ messages! {
         partitions: Vec<DescribedSharePartition>,
     }
 
-    /// A share-partition; -1 stands for an unknown start offset or lag.
+    /// A share-partition; -1 stands for an unknown start offset, lag or count.
     struct DescribedSharePartition {
         partition_index: i32,
         start_offset: i64,
@@ -52,5 +52,7 @@ messages! {
         lag: i64 [1..] = -1,
         error_code: ErrorCode,
         error_message: Option<Str>,
+        // Corelog's own: the part of the lag that waits for another delivery.
+        32_063 => waiting_records: i64 [1..] = -1,
     }
 }

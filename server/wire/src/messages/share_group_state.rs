@@ -177,5 +177,7 @@ messages! {
         delivery_complete_count: i32 [1..] = -1,
         // Corelog's own: whether a record waits for its dead letter.
         32_062 => has_due_letters: bool [0..],
+        // Corelog's own: the records that wait for another delivery.
+        32_063 => waiting_records: i64 [0..] = -1,
     }
 }

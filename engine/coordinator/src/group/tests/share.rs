@@ -76,6 +76,7 @@ impl World {
                 start: Offset(found.map_or(-1, |_| 9)),
                 delivery_complete_count: -1,
                 has_due_letters: false,
+                waiting: None,
             };
             let output = self.coordinator.persisted(self.now, request.key().clone(), Ok(reply));
             self.take(output);

@@ -206,14 +206,24 @@ pub(super) fn next_snapshot(state: &State, now: Timestamp) -> Snapshot {
 
 fn summary(state: Option<&State>) -> Reply {
     let progress = state.map(|state| &state.current.progress);
-    let mut batches = progress.into_iter().flat_map(|one| &one.batches);
+    let batches = progress.map_or(&[][..], |one| &one.batches[..]);
     Reply::Summary {
         state_epoch: state.map_or(0, |state| state.current.state_epoch),
         leader_epoch: progress.map_or(LeaderEpoch(0), |one| one.leader_epoch),
         start: progress.map_or(NO_START, |one| one.start),
         delivery_complete_count: progress.map_or(-1, |one| one.delivery_complete_count),
-        has_due_letters: batches.any(|batch| batch.state == DeliveryState::Archiving),
+        has_due_letters: batches.iter().any(|batch| batch.state == DeliveryState::Archiving),
+        waiting: Some(batches.iter().map(waiting).fold(0, u32::saturating_add)),
     }
+}
+
+/// The records of a batch that wait for another delivery.
+fn waiting(batch: &StateBatch) -> u32 {
+    if batch.state != DeliveryState::Available || batch.delivery_count <= 0 {
+        return 0;
+    }
+    let others = u32::try_from(batch.last.0.abs_diff(batch.first.0)).unwrap_or(u32::MAX);
+    others.saturating_add(1)
 }
 
 fn require(holds: bool, error: StateError) -> Result<(), StateError> {

@@ -145,7 +145,7 @@ pub enum Reply {
         /// In offset order, without overlaps, none below `start`.
         batches: Vec<StateBatch>,
     },
-    /// To Summary. Without a state the epochs are 0, and the other two numbers -1.
+    /// To Summary. Without a state the epochs are 0, and the start and its count -1.
     Summary {
         /// The epoch of the last Initialize.
         state_epoch: i32,
@@ -157,6 +157,9 @@ pub enum Reply {
         delivery_complete_count: i32,
         /// Whether a record waits for its dead letter. Kafka's coordinators do not tell.
         has_due_letters: bool,
+        /// The unfinished records of which a delivery has failed. Locks are not stored, so a record
+        /// also counts during its next delivery. Kafka's coordinators do not tell.
+        waiting: Option<u32>,
     },
 }
 

@@ -60,14 +60,16 @@ fn state(state_epoch: i32, start: i64, batches: &[StateBatch]) -> Outcome {
     Ok(Reply::State { state_epoch, start: Offset(start), batches: batches.to_vec() })
 }
 
-fn summary(state_epoch: i32, leader: i32, start: i64, delivery_complete_count: i32) -> Outcome {
+/// With the counts of finished and of waiting records.
+fn summary(state_epoch: i32, leader: i32, start: i64, counts: (i32, u32)) -> Outcome {
     let (leader_epoch, start) = (LeaderEpoch(leader), Offset(start));
     Ok(Reply::Summary {
         state_epoch,
         leader_epoch,
         start,
-        delivery_complete_count,
+        delivery_complete_count: counts.0,
         has_due_letters: false,
+        waiting: Some(counts.1),
     })
 }
 
@@ -172,7 +174,7 @@ fn requests_get_kafkas_replies_with_and_without_reloads() {
     for reloads in [false, true] {
         let mut world = World::new();
         for (request, expected) in [
-            (summarize(0), summary(0, 0, -1, -1)),
+            (summarize(0), summary(0, 0, -1, (-1, 0))),
             (read(0, 0), Err(Uninitialized)),
             (write(0, (1, 0), (0, 0), &[]), Err(Uninitialized)),
             (Request::Delete { key: key(0) }, done()),
@@ -180,7 +182,7 @@ fn requests_get_kafkas_replies_with_and_without_reloads() {
             (summarize(PARTITIONS), Err(UnknownPartition)),
             (initialize(0, -1, -1), Err(StateError::Invalid("The state epoch is negative."))),
             (initialize(0, 2, -1), done()),
-            (summarize(0), summary(2, 0, -1, -1)),
+            (summarize(0), summary(2, 0, -1, (-1, 0))),
             (read(0, -1), Err(StateError::Invalid("The leader epoch is negative."))),
             (read(0, 5), state(2, -1, &[])),
             (read(0, 4), Err(FencedLeaderEpoch)),
@@ -193,7 +195,7 @@ fn requests_get_kafkas_replies_with_and_without_reloads() {
             (write(0, (2, 5), (12, 1), &[]), done()),
             // Nor does a late copy of the first Initialize.
             (initialize(0, 2, -1), done()),
-            (summarize(0), summary(2, 5, 12, 2)),
+            (summarize(0), summary(2, 5, 12, (2, 6))),
             (read(0, 6), state(2, 12, &merged)),
             (initialize(0, 1, 0), Err(FencedStateEpoch)),
             (initialize(0, 3, 4), done()),
@@ -319,6 +321,25 @@ fn a_failed_batch_is_undone_with_the_replies_behind_it() {
     assert_eq!(world.coordinator.durable(numbers[0]).replies, [(1, Ok(Reply::Done))]);
     assert_eq!(world.ask(read(0, 0)), state(1, 5, &[]));
     assert_eq!(world.ask(read(1, 0)), Err(StateError::Uninitialized));
+}
+
+#[test]
+fn a_summary_counts_the_unfinished_records_that_were_delivered() {
+    let mut world = World::new();
+    world.ask(initialize(0, 1, 0)).unwrap();
+    for (start, written, waiting) in [
+        (0, batch(0, 9, Available, 0), 0),
+        (0, batch(0, 4, Available, 1), 5),
+        (0, batch(3, 5, Available, 2), 6),
+        (0, batch(1, 1, Acknowledged, 2), 5),
+        (0, batch(5, 5, Archived, 3), 4),
+        (3, batch(20, 20, Available, 1), 3),
+        (3, batch(30, 1 << 40, Available, 1), u32::MAX),
+    ] {
+        world.ask(write(0, (1, 0), (start, 0), &[written])).unwrap();
+        world.reload();
+        assert_eq!(world.ask(summarize(0)), summary(1, 0, start, (0, waiting)), "{written:?}");
+    }
 }
 
 #[test]

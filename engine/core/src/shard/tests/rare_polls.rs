@@ -30,6 +30,7 @@ fn reply_with(request: &StateRequest, (state_epoch, start): (i32, Offset)) -> St
             start,
             delivery_complete_count: 0,
             has_due_letters: false,
+            waiting: None,
         },
         _ => StateReply::Done,
     }

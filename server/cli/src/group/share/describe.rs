@@ -52,8 +52,10 @@ struct Queue {
     start: Option<i64>,
     /// The offset of the next record that will be written.
     latest: Option<i64>,
-    /// The unfinished records: waiting or acquired.
+    /// The unfinished records: new, waiting or acquired.
     depth: Option<i64>,
+    /// Those of which a delivery has failed, also during their next one.
+    waiting: Option<i64>,
     acquired: Option<i64>,
     /// Since the leader loaded the share-partition.
     redeliveries: Option<i64>,
@@ -122,9 +124,10 @@ pub(in crate::group) fn find(
 
 fn rows(queues: &Queues, topics: &[Topic]) -> Rows {
     let row = |((topic, partition), stored): (&(String, i32), &Stored)| {
-        let (key, Stored { start, depth }) = ((position(topics, topic)?, *partition), *stored);
+        let key = (position(topics, topic)?, *partition);
+        let Stored { start, depth, waiting } = *stored;
         let (topic, partition) = (topic.clone(), *partition);
-        Some((key, Queue { topic, partition, start, depth, ..Queue::default() }))
+        Some((key, Queue { topic, partition, start, depth, waiting, ..Queue::default() }))
     };
     queues.iter().filter_map(row).collect()
 }
@@ -180,8 +183,8 @@ impl DeadLetters {
 }
 
 impl Queue {
-    const HEAD: &str = "topic,partition,start,latest,depth,acquired,redeliveries,oldest in s,\
-                        deliveries,holder,held ms";
+    const HEAD: &str = "topic,partition,start,latest,depth,waiting,acquired,redeliveries,\
+                        oldest in s,deliveries,holder,held ms";
 
     fn reaches(&mut self, latest: Option<i64>) {
         self.latest = latest;
@@ -196,6 +199,7 @@ impl Queue {
         let depth = records_behind(live.start_offset, live.end_offset);
         (self.start, self.latest) = (Some(live.start_offset), Some(live.end_offset));
         self.depth = Some(records_behind(live.finished_records, depth));
+        self.waiting = self.waiting.min(self.depth);
         (self.acquired, self.redeliveries) = (Some(live.acquired_records), Some(live.redeliveries));
         self.oldest = (live.oldest_offset >= 0).then(|| Oldest {
             offset: live.oldest_offset,
@@ -214,6 +218,7 @@ impl Queue {
             number(self.start),
             number(self.latest),
             number(self.depth),
+            number(self.waiting),
             number(self.acquired),
             number(self.redeliveries),
             number(oldest.and_then(|oldest| oldest.age_seconds)),

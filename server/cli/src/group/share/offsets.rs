@@ -24,6 +24,8 @@ pub(in crate::group) struct Stored {
     pub(in crate::group) start: Option<i64>,
     /// The unfinished records, which Kafka calls the lag, and reports from 4.2 on.
     pub(in crate::group) depth: Option<i64>,
+    /// Those of which a delivery has failed. Only Corelog's coordinators report them.
+    pub(in crate::group) waiting: Option<i64>,
 }
 
 /// By topic and partition.
@@ -66,10 +68,11 @@ fn queues(group: &str, entry: Option<DescribedShareOffsets>) -> Result<Queues, F
     for topic in entry.topics {
         for one in topic.partitions {
             let start = known(one.start_offset);
+            let waiting = known(one.waiting_records);
             let stored = match one.error_code {
-                ErrorCode::None => Stored { start, depth: known(one.lag) },
+                ErrorCode::None => Stored { start, depth: known(one.lag), waiting },
                 // The field's default is 0.
-                _ => Stored { start: start.filter(|start| *start > 0), depth: None },
+                _ => Stored { start: start.filter(|start| *start > 0), depth: None, waiting },
             };
             found.insert((topic.topic_name.to_string(), one.partition_index), stored);
         }

@@ -31,7 +31,8 @@ fn a_state_falls_back_once_to_where_its_epoch_ends() {
             let read = lead(&[(epoch, 0), (5, end), (6, 50)], 60);
             assert_eq!(world.ask(read.clone()), state(1, start, kept));
             world.reload();
-            assert_eq!(world.ask(summarize(0)), summary(1, 6, start, count));
+            let waiting = if end < 20 { 0 } else { 2 };
+            assert_eq!(world.ask(summarize(0)), summary(1, 6, start, (count, waiting)));
             let late = world.ask(write(0, (1, epoch), (20, 0), &[]));
             assert_eq!(late, Err(StateError::FencedLeaderEpoch));
             world.ask(write(0, (1, 6), (70, 0), &[])).unwrap();

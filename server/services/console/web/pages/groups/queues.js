@@ -45,6 +45,7 @@ const COLUMNS = [
   },
   { key: "partition", label: "Partition", numeric: true },
   { key: "depth", label: "Depth", numeric: true },
+  { key: "waiting", label: "Waiting", numeric: true },
   { key: "acquired", label: "Acquired", numeric: true },
   { key: "redeliveries", label: "Redeliveries", numeric: true },
   {
@@ -73,7 +74,7 @@ const COLUMNS = [
 /**
  * The sum over the queues that report this figure.
  * @param {Queue[]} queues
- * @param {"depth" | "acquired" | "redeliveries"} key
+ * @param {"depth" | "waiting" | "acquired" | "redeliveries"} key
  */
 function total(queues, key) {
   const known = queues.map((row) => row[key]).filter((figure) => figure !== null);
@@ -86,7 +87,7 @@ function total(queues, key) {
  * The group's own letters, as a range if a part of the topic was not read.
  * @param {ShareGroup["dead_letters"]} dead
  */
-function waiting(dead) {
+function letters(dead) {
   if (!dead || dead.waiting === null || Number(dead.unread) === 0) return integer(dead?.waiting);
   return `${integer(dead.waiting)} to ${integer(sum([dead.waiting, dead.unread]))}`;
 }
@@ -97,14 +98,15 @@ function Figures({ group: { partitions, dead_letters: dead, pace } }) {
   const oldest = ages.reduce((most, seconds) => Math.max(most, seconds), -1);
   const lacksAge = partitions.some((it) => it.latest === null || it.oldest?.age_seconds === null);
   return html`<${Stats}>
-    <${Stat} label="Depth" value=${total(partitions, "depth")} hint="Waiting or acquired" />
+    <${Stat} label="Depth" value=${total(partitions, "depth")} hint="Unfinished" />
+    <${Stat} label="Waiting" value=${total(partitions, "waiting")} hint="Failed before" />
     <${Stat} label="Acquired" value=${total(partitions, "acquired")} hint="Held by workers" />
     <${Stat} label="Oldest record" value=${bound(age(oldest < 0 ? null : oldest), lacksAge)} />
     <${PaceStats} pace=${pace} />
     <${Stat} label="Redeliveries" value=${total(partitions, "redeliveries")} />
     <${Stat}
       label="Dead letters"
-      value=${waiting(dead)}
+      value=${letters(dead)}
       hint=${dead
         ? html`<${Name} text=${dead.topic} href=${paths.records(dead.topic)} />`
         : "No dead-letter topic"}

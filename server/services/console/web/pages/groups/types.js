@@ -19,7 +19,7 @@
  * @typedef {{offset: Int, age_seconds: Int | null, delivery_count: number | null,
  *   holder: string | null, held_ms: Int | null}} Oldest
  * @typedef {{topic: string, partition: number, start: Int | null, latest: Int | null,
- *   depth: Int | null, acquired: Int | null, redeliveries: Int | null,
+ *   depth: Int | null, waiting: Int | null, acquired: Int | null, redeliveries: Int | null,
  *   oldest: Oldest | null}} Queue
  * @typedef {Omit<Group, "partitions"> & {partitions: Queue[],
  *   dead_letters: {topic: string, waiting: Int | null, unread: Int} | null}} ShareGroup
