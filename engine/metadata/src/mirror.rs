@@ -22,6 +22,10 @@ pub const SEALED_ENDS: &str = "mirror.sealed.ends";
 /// about the topic. If the topic was mirrored already, it also starts new leader epochs.
 pub const ADOPTED: &str = "mirror.adopted";
 
+/// Counts failovers. Mirrors copy the count, and an adoption keeps it. A restore raises it in
+/// `_schemas` and in holding topics.
+pub const FAILOVERS: &str = "mirror.failovers";
+
 /// The client id under which a node's copier changes mirrored topics.
 pub const CLIENT_ID: &str = "corelog-mirror";
 

@@ -4,15 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 
 use corelog_metadata::metadata::name::is_internal;
+pub use corelog_metadata::mirror::FAILOVERS;
 use corelog_metadata::mirror::{ADOPTED, NAME, SEALED, SEALED_ENDS, SOURCE};
 use corelog_security::secret::Secret;
 use serde::{Deserialize, Serialize};
 
 use super::form::host_and_port;
 use super::security_names::redact;
-
-/// The topic config that counts failovers. Mirrors copy the count, and an adoption keeps it.
-pub const FAILOVERS: &str = "mirror.failovers";
 
 /// The topic config that keeps what a failover has reported, for a later run of that command.
 pub const SEALED_LOSSES: &str = "mirror.sealed.losses";

@@ -2,8 +2,10 @@
 //! sends it to the topic's *target*.
 
 pub mod headers;
+pub mod origin;
 
 pub use self::headers::{ATTEMPTS, BadTime, DELIVER_AFTER, DELIVER_AT, ERROR, due};
+pub use self::origin::{Inheritance, inheritance, origin};
 use crate::metadata::image::Topic;
 
 /// The topic config that names the target, and so makes a holding topic.

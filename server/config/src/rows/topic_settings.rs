@@ -219,7 +219,7 @@ pub(crate) const TOPIC: &[Setting] = &[
     topic_row("mirror.adopted", long(0, LONG_MAX).of(Unit::Count), &[])
         .doc("When a mirror last adopted this topic, in milliseconds since 1970."),
     topic_row("mirror.failovers", int(1, INT_MAX).of(Unit::Count), &[])
-        .doc("The failovers of this topic and its sources. Schema ids leap once for each."),
+        .doc("Counts failovers and restores. With each, schema ids leap and a scheduler rewinds."),
     topic_row("mirror.name", Kind::Text(Form::ClusterId), &[])
         .doc("The mirror that writes this topic. While this is set, clients can only read."),
     topic_row("mirror.sealed", Kind::Text(Form::Seal), &[])
