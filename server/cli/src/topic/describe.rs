@@ -10,10 +10,11 @@ use super::directories::{self, ReplicaDirectory};
 use super::open::{self, OpenTransaction};
 use super::replicas::{self, Replicas, Survey};
 use super::sizes::Size;
-use super::usage::{Patience, Uses, Verdict};
+use super::usage::{Uses, Verdict};
 use crate::bulk::Gaps;
 use crate::client::{ClientArguments, Config, Found, Partition, Resource, Topic, connect};
 use crate::clock;
+use crate::cluster::nodes::QUICK;
 use crate::escape::Escaped;
 use crate::failure::Failure;
 use crate::output::{Table, counted, print};
@@ -87,8 +88,7 @@ pub(super) fn run(name: &str, has_configs: bool, client: &ClientArguments) -> Re
         row.size = sizes.of_replicas(name, partition);
     }
     description.size = Size::total(description.partitions.iter().map(|row| row.size));
-    let mut uses =
-        Uses::ask(&cluster, std::slice::from_ref(&topic), &survey.silent, Patience::BRIEF);
+    let mut uses = Uses::ask(&cluster, std::slice::from_ref(&topic), &survey.silent, QUICK);
     uses.add_gaps(&mut description.gaps);
     description.usage = uses.verdicts.pop().filter(|_| uses.is_recorded);
     print(client.output, &description)

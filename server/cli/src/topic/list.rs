@@ -6,9 +6,10 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::unused::{self, Undecided};
-use super::usage::{self, Patience, Uses, Verdict};
+use super::usage::{self, Uses, Verdict};
 use crate::bulk::Gaps;
 use crate::client::{ClientArguments, Cluster, Topic, connect};
+use crate::cluster::nodes::{BULK, QUICK};
 use crate::failure::Failure;
 use crate::output::{Table, print};
 use crate::{clock, embedded};
@@ -66,7 +67,8 @@ impl Chosen {
         client: &ClientArguments,
     ) -> Result<Chosen, Failure> {
         let (mut topics, mut gaps) = (cluster.topics()?, Gaps::default());
-        let patience = if unused.is_some() { Patience::LONG } else { Patience::BRIEF };
+        // A stalled broker must not hold up a list that only shows the use beside other things.
+        let patience = if unused.is_some() { BULK } else { QUICK };
         let mut uses = Uses::ask(cluster, &topics, &[], patience);
         uses.add_gaps(&mut gaps);
         let undecided = unused.map(|it| unused::select(&mut topics, &mut uses, it)).transpose()?;

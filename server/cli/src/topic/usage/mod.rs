@@ -11,7 +11,7 @@ use corelog_wire::messages::usage::{TopicUsage, UsageQuery};
 use crate::bulk::Gaps;
 use crate::client::{Cluster, Topic, open_within};
 use crate::clock;
-use crate::cluster::nodes::{BULK, QUICK, symptom};
+use crate::cluster::nodes::{QUICK, symptom};
 use crate::cluster::survey::in_parallel;
 use crate::failure::Failure;
 use verdict::Seen;
@@ -21,20 +21,6 @@ pub(super) use verdict::{Doubt, Verdict};
 pub(super) const HEAD: [&str; 2] = ["last write", "last read"];
 
 const TOPICS_PER_REQUEST: usize = 2_000;
-
-/// How long a broker may take to accept a login, and to answer each request.
-#[derive(Clone, Copy)]
-pub(super) struct Patience {
-    login: Duration,
-    answer: Duration,
-}
-
-impl Patience {
-    /// Where the use is only shown beside other things, which a stalled broker must not hold up.
-    pub(super) const BRIEF: Patience = Patience { login: QUICK, answer: QUICK };
-    /// Where the use is the question.
-    pub(super) const LONG: Patience = Patience { login: QUICK, answer: BULK };
-}
 
 const NO_RECORD: &str = "it is Apache Kafka or an older Corelog";
 
@@ -56,12 +42,13 @@ pub(super) struct Uses {
 }
 
 impl Uses {
-    /// Asks the brokers that the last metadata have named, apart from the `silent` ones.
+    /// Asks the brokers that the last metadata have named, apart from the `silent` ones. Each has
+    /// `patience` for an answer.
     pub(super) fn ask(
         cluster: &Cluster,
         topics: &[Topic],
         silent: &[i32],
-        patience: Patience,
+        patience: Duration,
     ) -> Uses {
         let asked = cluster.addresses().iter().filter(|(id, _)| !silent.contains(id));
         let asked = Vec::from_iter(asked.filter(|_| !topics.is_empty()));
@@ -111,9 +98,9 @@ fn verdict(topic: &Topic, reports: &BTreeMap<i32, Report>) -> Verdict {
 }
 
 /// `None` from a broker that does not know the query.
-fn report(address: &str, topics: &[Topic], patience: Patience) -> Result<Option<Report>, Failure> {
-    let mut broker = open_within(address, patience.login)?;
-    broker.set_timeout(patience.answer)?;
+fn report(address: &str, topics: &[Topic], patience: Duration) -> Result<Option<Report>, Failure> {
+    let mut broker = open_within(address, QUICK)?;
+    broker.set_timeout(patience)?;
     let mut all = Report::default();
     for some in topics.chunks(TOPICS_PER_REQUEST) {
         let usage = Some(UsageQuery { topics: some.iter().map(|topic| topic.id).collect() });
