@@ -22,6 +22,7 @@ mod embedded;
 mod escape;
 mod failure;
 mod format;
+mod holding;
 mod host_names;
 mod http_client;
 mod names;

@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use corelog_client::blocking::ResourceType;
 use corelog_client::{properties_from, read_properties};
 use corelog_config::security::is_secret;
 use corelog_config::table;
@@ -15,9 +16,9 @@ use crate::embedded::stdin;
 use crate::failure::Failure;
 use crate::group::dead_letter_topic;
 use crate::output::print;
-use crate::progress;
 use crate::separator::pair;
 use crate::stakes::{self, Stakes};
+use crate::{holding, progress};
 
 #[derive(Debug, Args)]
 pub(crate) struct SetArguments {
@@ -36,7 +37,7 @@ pub(crate) struct SetArguments {
     /// Have the broker check the changes, and make none
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask on a terminal before settings that delete records
+    /// Do not ask on a terminal before settings that delete or send records
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -50,7 +51,7 @@ struct Altered<'a> {
     #[serde(flatten)]
     changes: Changes,
     dry_run: bool,
-    /// Only in a dry run of settings that delete records.
+    /// Only in a dry run of settings that delete or send records.
     #[serde(skip_serializing_if = "Option::is_none")]
     loss: Option<Stakes>,
 }
@@ -86,6 +87,9 @@ pub(super) fn run(arguments: &SetArguments) -> Result<(), Failure> {
             stakes::ask_before_change(&mut cluster, resource, &changes, client.output)?;
         }
         cluster.alter_configs(resource, &changes, false)?;
+    }
+    if resource.kind() == ResourceType::Topic {
+        holding::warn_of_missing_target(&mut cluster, &changes);
     }
     for name in unknown {
         progress::warn(format_args!(

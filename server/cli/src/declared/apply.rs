@@ -44,7 +44,7 @@ pub(crate) struct ApplyArguments {
     #[arg(long)]
     dry_run: bool,
     /// Delete and unset what the file lacks, within the scope of --kind and --prefix. Protected,
-    /// mirrored, dead-letter and internal topics stay
+    /// mirrored, dead-letter and internal topics stay, and so do holding topics' targets
     #[arg(long, requires = "stated")]
     prune: bool,
     #[command(flatten)]
@@ -55,7 +55,7 @@ pub(crate) struct ApplyArguments {
     /// Leave these kinds alone, such as acls on a cluster without an authorizer
     #[arg(long, value_enum, value_name = "KIND,...", value_delimiter = ',')]
     skip: Vec<Kind>,
-    /// Do not ask on a terminal before changes that delete something
+    /// Do not ask on a terminal before changes that delete something or send records
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -93,11 +93,15 @@ pub(crate) fn run(arguments: &ApplyArguments) -> Result<ExitCode, Failure> {
     if *dry_run || may_ask {
         report.count_losses(&mut cluster, &plan.steps)?;
     }
-    let asks = may_ask && (report.has_losses() || plan.steps.iter().any(Step::removes));
+    let deletes = report.deletes_records() || plan.steps.iter().any(Step::removes);
+    let asks = may_ask && (deletes || report.has_losses());
     if asks {
         progress::stop();
         writeln!(io::stderr(), "{}", escape::lines(report.details().trim_end()))?;
-        confirm(client.output, "delete", "all this, and make the other changes")?;
+        match deletes {
+            true => confirm(client.output, "delete", "all this, and make the other changes")?,
+            false => confirm(client.output, "apply", "these changes")?,
+        }
         progress::start();
     }
     if !dry_run {

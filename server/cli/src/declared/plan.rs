@@ -8,6 +8,7 @@ use corelog_config::keeping;
 use corelog_core::acl::Permission;
 use corelog_core::metadata::protection::PROTECTION;
 use corelog_core::mirror;
+use corelog_core::schedule::TARGET;
 use corelog_core::share::settings::DEAD_LETTER_TOPIC_CONFIG;
 
 use super::model::{Actual, Entry, Found, Gap, Id, Kind, Layout, Problem};
@@ -23,6 +24,7 @@ const STILL_PROTECTED: &str = "still protected, until the file sets deletion.pro
 const DEAD_LETTERS: &str = "not in the file, but kept while a group names it for dead letters";
 const MAYBE_DEAD_LETTERS: &str = "not in the file, but kept, since it takes dead letters and only \
                                   --kind topics,groups without --prefix reads all groups";
+const TARGETS: &str = "not in the file, but kept while a holding topic names it as its target";
 const MIRRORED: &str = "left alone, since a mirror or a restore writes to them";
 const HIDDEN: &str = "set already, and not compared, since the broker hides their values";
 const LOCKOUT: &str = "removed last; without another such right, you cannot change ACLs afterwards";
@@ -97,11 +99,10 @@ fn is_protected(found: &Found) -> bool {
     is_on(found, PROTECTION)
 }
 
-/// The topics that the groups of the file and of the cluster name for their dead letters.
-fn dead_letter_topics<'a>(wanted: &'a Wanted, actual: &'a Actual) -> BTreeSet<&'a str> {
-    let stated = wanted.entries.values().filter_map(|entry| entry.values.get(DEAD_LETTER_TOPIC));
-    let found =
-        actual.found.values().filter_map(|found| found.values.get(DEAD_LETTER_TOPIC)?.as_ref());
+/// The topics that this config names, in the file and in the cluster.
+fn named_by<'a>(config: &str, wanted: &'a Wanted, actual: &'a Actual) -> BTreeSet<&'a str> {
+    let stated = wanted.entries.values().filter_map(|entry| entry.values.get(config));
+    let found = actual.found.values().filter_map(|found| found.values.get(config)?.as_ref());
     stated.map(|stated| &stated.value).chain(found).map(|name| name.trim()).collect()
 }
 
@@ -198,7 +199,8 @@ impl Plan {
 
     /// Deletes what is in the scope, and not in the file.
     fn prune(&mut self, wanted: &Wanted, actual: &Actual, scope: &Scope) {
-        let dead_letters = dead_letter_topics(wanted, actual);
+        let dead_letters = named_by(DEAD_LETTER_TOPIC, wanted, actual);
+        let targets = named_by(TARGET, wanted, actual);
         // If a group of such a scope cannot be read, the whole plan is refused.
         let has_all_groups = scope.has_kind(Kind::Groups) && scope.prefixes.is_empty();
         for (id, found) in &actual.found {
@@ -218,6 +220,8 @@ impl Plan {
                 self.note(PROTECTED, id);
             } else if found.topic.is_some() && dead_letters.contains(id.name()) {
                 self.note(DEAD_LETTERS, id);
+            } else if found.topic.is_some() && targets.contains(id.name()) {
+                self.note(TARGETS, id);
             } else if !has_all_groups && is_on(found, DEAD_LETTER_TOPIC_CONFIG) {
                 self.note(MAYBE_DEAD_LETTERS, id);
             } else if layout.is_deletion_denied && actual.is_all_denied {

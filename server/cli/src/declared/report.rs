@@ -12,8 +12,9 @@ use super::values::readable;
 use crate::client::{Changes, Cluster, Resource};
 use crate::escape::Escaped;
 use crate::failure::Failure;
+use crate::holding::{self, Targets};
 use crate::output::counted;
-use crate::stakes::{self, Cut, Stakes};
+use crate::stakes::{self, Stakes};
 
 /// The most steps whose records are counted, which takes several requests for each.
 const COUNTED: usize = 50;
@@ -97,16 +98,21 @@ pub(super) fn some_of(things: &[String]) -> String {
 
 fn may_lose_records(step: &Step) -> bool {
     step.changes_retention()
+        || step.changes_target()
         || matches!((&step.id, step.action), (Id::Topic(_), Action::Delete { .. }))
 }
 
-fn stakes_of(cluster: &mut Cluster, step: &Step) -> Result<Option<Stakes>, Failure> {
+fn stakes_of(
+    cluster: &mut Cluster,
+    step: &Step,
+    targets: &Targets,
+) -> Result<Option<Stakes>, Failure> {
     let name = step.id.name();
     let resource =
         if step.id == Id::Brokers { Resource::all_brokers() } else { Resource::topic(name) };
     if matches!(step.action, Action::Delete { .. }) {
         let (topic, configs) = (cluster.topic(name)?, cluster.configs(&resource)?);
-        return Ok(Some(Stakes::of(cluster, &topic, &configs, Cut::Topic)));
+        return Ok(Some(Stakes::of_deletion(cluster, &topic, &configs, targets)));
     }
     let mut changes = Changes { set: Vec::new(), unset: Vec::new() };
     for change in &step.changes {
@@ -136,14 +142,21 @@ impl Report {
         let mut risky = Vec::from_iter(steps.iter().filter(|step| may_lose_records(step)));
         risky.sort_by_key(|step| step.action == Action::Alter);
         self.uncounted = risky.len().saturating_sub(COUNTED);
+        let deletes = risky.iter().any(|step| step.action != Action::Alter);
+        let targets = if deletes { holding::known_targets(cluster) } else { Targets::new() };
         for step in risky.into_iter().take(COUNTED) {
-            self.losses.extend(stakes_of(cluster, step)?);
+            self.losses.extend(stakes_of(cluster, step, &targets)?);
         }
         Ok(())
     }
 
     pub(super) fn has_losses(&self) -> bool {
         !self.losses.is_empty() || self.uncounted > 0
+    }
+
+    /// Whether records may be deleted, and not only sent or held back.
+    pub(super) fn deletes_records(&self) -> bool {
+        self.losses.iter().any(Stakes::deletes) || self.uncounted > 0
     }
 
     /// The changes, the notes and the losses, each followed by an empty line.

@@ -87,6 +87,7 @@ fn each_mistake_is_reported_once_with_its_line() {
         ("[[topic]];name = 't';[[topic]];name = 't'", 3, "also in line 1"),
         ("[[topic]];name = 'a.b';[[topic]];name = 'a_b'", 3, "collides"),
         ("[[topic]];name = '_schemas'", 1, "internal"),
+        ("[[group]];name = '__corelog_scheduler'", 1, "internal"),
         ("[[topic]];name = 't';name = 'u'", 3, "given twice"),
         ("[[topic]];name = 't';[topic.configs];a.b = 1;'a.b' = 2", 5, "also in line 4"),
         ("[[topic]];name = 't';[topic.configs];retention.ms = '1w'", 4, "ms, s, m, h or d"),
@@ -311,6 +312,22 @@ fn pruning_spares_a_topic_that_may_get_dead_letters() {
         let is_deleted = plan.steps.iter().any(|step| step.id.name() == "dlq.t");
         let has_note = plan.notes.keys().any(|remark| remark.contains("dead letters"));
         assert_eq!((is_deleted, has_note), (!is_kept, is_kept), "{in_cluster} in {scope:?}");
+    }
+}
+
+#[test]
+fn pruning_spares_a_target_and_a_pause() {
+    let holding = "[[topic]];name='later';configs.delivery.target.topic='jobs'";
+    let paused = format!("{holding};configs.own-delivery.paused=true");
+    let kept = "note: not in the file, but kept while a holding topic names it as its target";
+    for (file, in_cluster, expected) in [
+        (holding, paused.as_str(), format!("{kept}: topic `jobs`")),
+        ("[[topic]];name='other'", holding, format!("- topic `later` {kept}: topic `jobs`")),
+        ("[[topic]];name='other'", "", "- topic `jobs`".to_owned()),
+    ] {
+        let cluster = actual(&format!("[[topic]];name='jobs';{in_cluster}"));
+        let plan = pruned(&format!("{file};# end"), &cluster, &scope(&[Kind::Topics], &[]));
+        assert_eq!(words(&plan).trim_start_matches("+ topic `other` "), expected);
     }
 }
 

@@ -10,7 +10,7 @@ use corelog_core::autopilot::settings::MODE;
 use corelog_core::metadata::protection::SCHEMAS;
 use corelog_core::mirror::is_reserved_group;
 use corelog_core::settings::throttle::{TEMPORARY_THROTTLE, THROTTLED_RATES, THROTTLED_REPLICAS};
-use corelog_core::tiered;
+use corelog_core::{schedule, tiered};
 
 use super::model::{Id, Kind};
 use crate::client::plain_value;
@@ -19,7 +19,7 @@ use crate::client::plain_value;
 pub(super) fn is_internal(id: &Id) -> bool {
     match id {
         Id::Topic(name) => name.starts_with("__") || name == SCHEMAS,
-        Id::Group(name) => is_reserved_group(name),
+        Id::Group(name) => is_reserved_group(name) || name == schedule::GROUP,
         _ => false,
     }
 }
@@ -34,6 +34,7 @@ pub(super) fn exclusion(kind: Kind, name: &str) -> Option<&'static str> {
         _ if name.starts_with("mirror.") => "mirrors and restores set it",
         _ if is_throttle => "reassignments set it",
         (Kind::Topics, "pinned.cores") => "it names a machine's cores; use `corelog topic alter`",
+        (Kind::Topics, schedule::PAUSED) => "an operator sets it with `corelog topic alter`",
         (Kind::Brokers, "drained.nodes") => "`corelog cluster drain` sets it",
         (Kind::Brokers, MODE) => "`corelog cluster autopilot` sets it",
         (Kind::Brokers, _) if tiered::is_reserved(name) => "tiered storage sets it",

@@ -86,7 +86,7 @@ pub(super) const ALLOWED: &[Row] = {
             Changes,
             &[
                 "key-separator format key header timestamp tombstone partition compression acks",
-                "raw max-line-bytes json",
+                "raw max-line-bytes json deliver-at deliver-after",
                 "encode value-schema key-schema value-message key-message schema-header avro-json",
             ],
         ),

@@ -3,6 +3,7 @@
 //! Lines that are available are sent together, one batch for each partition and one request at a
 //! time for each leader; then the next lines are read.
 
+mod delivery;
 mod encode;
 mod input;
 mod json;
@@ -29,6 +30,7 @@ use super::failure::Failure;
 use super::output::{counted, print, print_warning};
 use super::place::Place;
 use super::{embedded, format, progress, separator};
+use delivery::DeliveryArguments;
 use encode::{EncodeArguments, Encoder};
 use input::{InputFormat, InputRecord};
 use lines::{LineRules, Lines};
@@ -65,6 +67,8 @@ pub(super) struct ProduceArguments {
     /// 2026-01-31T12:00:00Z [default: now]
     #[arg(long, value_name = "TIME", value_parser = time)]
     timestamp: Option<i64>,
+    #[command(flatten)]
+    delivery: DeliveryArguments,
     /// Write empty values as null, which deletes their keys from a compacted topic
     #[arg(short = 'Z', long)]
     tombstone: bool,
@@ -110,6 +114,7 @@ fn time(text: &str) -> Result<i64, &'static str> {
 pub(super) fn run(arguments: &ProduceArguments) -> Result<(), Failure> {
     let mut cluster = connect(&arguments.client.bootstrap)?;
     let topic = cluster.topic(&arguments.topic)?;
+    arguments.delivery.check(&mut cluster, &topic.name)?;
     let partitioner = match arguments.partition {
         Some(index) => Partitioner::Fixed(topic.partition(index)?.index),
         None => Partitioner::by_key(&topic, RandomState::new().hash_one(())),
@@ -209,16 +214,19 @@ impl Producer<'_> {
     }
 
     fn add(&mut self, input: &InputRecord<'_>) -> Result<(), Failure> {
-        let ProduceArguments { key, headers, timestamp, tombstone, .. } = self.arguments;
+        let ProduceArguments { key, headers, timestamp, delivery, tombstone, .. } = self.arguments;
         // An encoded value may be empty without being a tombstone.
         let tombstone = *tombstone && self.encoders.is_empty();
         let own = input.headers.iter().map(|(name, value)| (name.as_str(), value.as_deref()));
         let common = headers.iter().map(|(name, value)| (name.as_str(), Some(value.as_bytes())));
+        let mut headers = Vec::from_iter(own.chain(common));
+        delivery.stamp(&mut headers);
+        let timestamp = input.timestamp.filter(|_| delivery.keeps_timestamps()).or(*timestamp);
         let record = NewRecord {
-            timestamp: input.timestamp.or(*timestamp).map_or_else(now, Timestamp),
+            timestamp: timestamp.map_or_else(now, Timestamp),
             key: input.key.as_deref().or(key.as_deref().map(str::as_bytes)),
             value: input.value.as_deref().filter(|value| !(tombstone && value.is_empty())),
-            headers: &own.chain(common).collect::<Vec<_>>(),
+            headers: &headers,
         };
         let choose = |by: &Partitioner| input.partition.unwrap_or_else(|| by.partition(record.key));
         let mut partition = choose(&self.partitioner);

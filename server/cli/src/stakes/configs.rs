@@ -3,18 +3,20 @@
 use corelog_client::blocking::{ConfigDetails, ResourceType};
 use corelog_config::keeping::{self, Keeping, Loss};
 use corelog_config::table;
+use corelog_core::schedule::TARGET;
 
 use super::backup::Backup;
 use super::count::Count;
-use super::{Cut, Stakes, is_attended, restore_beside, words};
+use super::{Cut, Effect, Stakes, delivery, is_attended, restore_beside, words};
 use crate::client::{Changes, Cluster, Config, Resource, Topic};
 use crate::failure::Failure;
+use crate::holding;
 use crate::output::{OutputFormat, counted};
 
 /// The most topics that are looked at for a change of the brokers' defaults.
 const TOPICS: usize = 1_000;
 
-/// Asks a person before a change that would delete records.
+/// Asks a person before a change that would delete records, send them or hold them back.
 pub(crate) fn ask_before_change(
     cluster: &mut Cluster,
     resource: &Resource,
@@ -36,7 +38,9 @@ pub(crate) fn of_change(
     cluster.alter_configs(resource, changes, true)?;
     let mut names = changes.set.iter().map(|setting| &setting.name).chain(&changes.unset);
     match resource.kind() {
-        ResourceType::Topic if names.clone().any(|name| keeping::decides(name)) => {
+        ResourceType::Topic
+            if names.clone().any(|name| keeping::decides(name) || name == TARGET) =>
+        {
             of_topic(cluster, resource, changes)
         }
         ResourceType::Broker if names.any(|name| keeping::is_default(name)) => {
@@ -47,14 +51,15 @@ pub(crate) fn of_change(
 }
 
 /// What no longer stays if these configs of a topic get new values. `None` is an unknown value.
-fn losses(configs: &[Config], new: &[(&str, Option<&str>)]) -> Vec<Loss> {
+/// Retention and compaction take from a holding topic only what its target has got.
+fn losses(configs: &[Config], new: &[(&str, Option<&str>)], is_holding: bool) -> Vec<Loss> {
     let with = |all: Keeping, one: &Config| all.with(&one.name, one.text().unwrap_or_default());
     let before = configs.iter().fold(Keeping::default(), with);
     let after = new.iter().fold(before, |all, (name, value)| {
         let worst = if *name == "cleanup.policy" { "compact,delete" } else { "0" };
         all.with(name, value.unwrap_or(worst))
     });
-    before.losses(after).collect()
+    before.losses(after).filter(|loss| !is_holding || *loss == Loss::Untiering).collect()
 }
 
 fn of_topic(
@@ -72,17 +77,31 @@ fn of_topic(
     let set = changes.set.iter().map(|one| (one.name.as_str(), Some(one.value.as_str())));
     let new = Vec::from_iter(set.chain(unset.iter().map(|(name, to)| (*name, to.as_deref()))));
     let configs = Vec::from_iter(details.into_iter().map(|one| one.config));
-    let losses = losses(&configs, &new);
-    if losses.is_empty() {
+    let old_target = holding::target(&configs);
+    let new_target = holding::target_after(old_target, changes);
+    let losses = losses(&configs, &new, new_target.is_some());
+    if losses.is_empty() && old_target.is_some() == new_target.is_some() {
         return Ok(None);
     }
     let topic = cluster.topic(resource.name())?;
-    if new.iter().all(|(_, value)| value.is_some()) {
-        return Ok(Some(Stakes::of(cluster, &topic, &configs, Cut::Losses(&losses))));
+    let sending = match (old_target, new_target) {
+        // That covers all records, whatever the retention becomes.
+        (Some(target), None) => return Ok(delivery::of_stop(cluster, &topic, &configs, target)),
+        (None, Some(target)) => delivery::of_start(cluster, &topic, &configs, target),
+        _ => None,
+    };
+    if losses.is_empty() {
+        return Ok(sending);
     }
-    let count = Count::of(cluster, &topic, &configs, Cut::Topic);
-    let summary = words::unknown_default(&format!("`{}`", topic.name), &count);
-    Ok(Some(Stakes::new(cluster, count.at_most(), summary, restore_beside(&topic.name))))
+    let mut stakes = if new.iter().all(|(_, value)| value.is_some()) {
+        Stakes::of(cluster, &topic, &configs, Cut::Losses(&losses))
+    } else {
+        let count = Count::of(cluster, &topic, &configs, Cut::Topic);
+        let summary = words::unknown_default(&format!("`{}`", topic.name), &count);
+        Stakes::new(cluster, count.at_most(), summary, restore_beside(&topic.name))
+    };
+    stakes.summary.extend(sending.into_iter().flat_map(|sending| sending.summary));
+    Ok(Some(stakes))
 }
 
 /// The new defaults, by the names of the topics' configs. An unset one is that of a broker's file.
@@ -113,7 +132,7 @@ fn of_defaults(
         };
         let is_own = |name: &str| configs.iter().any(|one| one.name == name && one.is_own());
         let new = Vec::from_iter(defaults.iter().copied().filter(|(name, _)| !is_own(name)));
-        let losses = losses(&configs, &new);
+        let losses = losses(&configs, &new, holding::target(&configs).is_some());
         if !losses.is_empty() {
             let cut = if is_known { Cut::Losses(&losses) } else { Cut::Topic };
             count.add(Count::of(cluster, topic, &configs, cut));
@@ -124,7 +143,7 @@ fn of_defaults(
     }
     let Some(first) = harmed.first() else {
         let (summary, backup) = (vec![words::unseen(&count)], Backup::of(cluster, &count));
-        let stakes = Stakes { count, backup, summary, undo: None };
+        let stakes = Stakes { effect: Effect::Delete, count, backup, summary, undo: None };
         return Ok((count.uncounted_partitions > 0).then_some(stakes));
     };
     let subject = format!("{}, such as `{}`,", counted(harmed.len(), "topic"), first.name);

@@ -133,6 +133,11 @@ impl Count {
         count
     }
 
+    /// Whether it is certain that there is no such record.
+    pub(super) fn is_nothing(&self) -> bool {
+        self.records == 0 && self.uncounted_partitions == 0
+    }
+
     /// The same, as a bound.
     pub(super) fn at_most(self) -> Count {
         Count { precision: Precision::AtMost, ..self }

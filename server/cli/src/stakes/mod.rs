@@ -4,11 +4,13 @@
 //! - `count`: the records that go, and those of them that are saved
 //! - `backup`: what becomes of saved records
 //! - `configs`: what a change of configs no longer keeps
+//! - `delivery`: what follows when a topic begins or ceases to be a holding topic
 //! - `words`: the sentences
 
 mod backup;
 mod configs;
 mod count;
+mod delivery;
 mod words;
 
 use std::fmt;
@@ -24,15 +26,17 @@ use crate::client::{Cluster, Config, Found, Topic};
 use crate::confirm::confirm;
 use crate::embedded::is_stdin_terminal;
 use crate::failure::Failure;
+use crate::holding::{self, Targets};
 use crate::output::OutputFormat;
 use crate::{clock, escape, orders, progress};
 use backup::Backup;
 pub(crate) use configs::{ask_before_change, of_change};
 use count::Count;
 
-/// The records that a command would delete.
+/// The records that a command would delete, send or no longer send.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Stakes {
+    effect: Effect,
     #[serde(flatten)]
     count: Count,
     backup: Backup,
@@ -40,6 +44,17 @@ pub(crate) struct Stakes {
     summary: Vec<String>,
     /// The command that brings the saved records back.
     undo: Option<String>,
+}
+
+/// What happens to the records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+enum Effect {
+    Delete,
+    /// The scheduler sends them to a target.
+    Send,
+    /// It no longer does, and retention may delete them.
+    Stop,
 }
 
 /// Which records of a topic go.
@@ -75,6 +90,19 @@ pub(crate) fn check_protection(
 }
 
 impl Stakes {
+    /// Of deleting a topic, which may be one of the `targets`.
+    pub(crate) fn of_deletion(
+        cluster: &mut Cluster,
+        topic: &Topic,
+        configs: &[Config],
+        targets: &Targets,
+    ) -> Stakes {
+        let mut stakes = Stakes::of(cluster, topic, configs, Cut::Topic);
+        let senders = targets.iter().filter(|(_, target)| **target == topic.name);
+        stakes.summary.extend(words::senders(&Vec::from_iter(senders.map(|(name, _)| &**name))));
+        stakes
+    }
+
     /// `configs` are empty if the user may not see them.
     pub(crate) fn of(
         cluster: &mut Cluster,
@@ -87,6 +115,7 @@ impl Stakes {
         if name == SCHEMAS && matches!(cut, Cut::Topic) {
             summary.push(words::SCHEMAS.to_owned());
         }
+        summary.extend(holding::target(configs).filter(|_| !count.is_nothing()).map(words::unsent));
         let undo = match cut {
             Cut::Topic => shell::command("topic restore", name, &format!("--id={}", topic.id)),
             _ => restore_beside(name),
@@ -98,19 +127,28 @@ impl Stakes {
         let backup = Backup::of(cluster, &count);
         summary.extend(words::backup(backup, &count));
         let undo = matches!(backup, Backup::Kept { .. }).then_some(undo);
-        Stakes { count, backup, summary, undo }
+        Stakes { effect: Effect::Delete, count, backup, summary, undo }
     }
 
     /// Whether it is certain that no record goes.
     pub(crate) fn is_nothing(&self) -> bool {
-        self.count.records == 0 && self.count.uncounted_partitions == 0
+        self.count.is_nothing()
     }
 
-    /// Tells a person, who must agree to delete `object`.
+    /// Whether the records are deleted, rather than sent or held back.
+    pub(crate) fn deletes(&self) -> bool {
+        self.effect == Effect::Delete
+    }
+
+    /// Tells a person, who must agree to what happens to `object`.
     pub(crate) fn ask(&self, object: &str) -> Result<(), Failure> {
         progress::stop();
         writeln!(io::stderr(), "{}", escape::lines(&self.to_string()))?;
-        confirm(OutputFormat::Text, "delete", object)?;
+        match self.effect {
+            Effect::Delete => confirm(OutputFormat::Text, "delete", object)?,
+            Effect::Send => confirm(OutputFormat::Text, "send", object)?,
+            Effect::Stop => confirm(OutputFormat::Text, "stop", &format!("sending {object}"))?,
+        }
         progress::start();
         Ok(())
     }

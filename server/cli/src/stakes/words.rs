@@ -1,6 +1,7 @@
 //! The sentences that say what is at stake. `subject` names one topic or several.
 
 use corelog_config::keeping::Loss;
+use corelog_core::schedule::PAUSED;
 
 use super::Cut;
 use super::backup::Backup;
@@ -74,6 +75,44 @@ pub(super) fn unseen(count: &Count) -> String {
     format!("This change may delete records in {partitions}, whose topics could not be looked at.")
 }
 
+/// What a new holding topic does with the records that it has.
+pub(super) fn start(name: &str, target: &str, count: &Count) -> Vec<String> {
+    let first = format!(
+        "With this change, `{name}` will send the records that it already has to `{target}`: at \
+         present {}. Those without a later time in a header are due at once.",
+        share(count)
+    );
+    [first].into_iter().chain(uncounted(count)).collect()
+}
+
+/// What becomes of the records of a topic that is no longer a holding topic.
+pub(super) fn stop(name: &str, target: &str, count: &Count) -> Vec<String> {
+    let first = format!(
+        "With this change, `{name}` will not send its waiting records to `{target}`, and retention \
+         and compaction may delete them: at present {}.",
+        share(count)
+    );
+    let last = format!("To stop the delivery and keep them, set {PAUSED}=true instead.");
+    [first].into_iter().chain(uncounted(count)).chain([last]).collect()
+}
+
+/// What deleting the records of a holding topic means.
+pub(super) fn unsent(target: &str) -> String {
+    format!("It is a holding topic: those that still wait will never reach `{target}`.")
+}
+
+/// What deleting the target of these holding topics means.
+pub(super) fn senders(names: &[&str]) -> Option<String> {
+    let all = match names {
+        [] => return None,
+        [one] => format!("the holding topic `{one}`"),
+        [first, ..] => format!("{} holding topics, such as `{first}`", names.len()),
+    };
+    Some(format!(
+        "It is the target of {all}, whose records will wait until a topic has this name again."
+    ))
+}
+
 /// What the backup has of them.
 pub(super) fn backup(backup: Backup, count: &Count) -> Vec<String> {
     let keep_ms = match backup {
@@ -131,6 +170,17 @@ mod tests {
         ] {
             let text = loss("`t`", cut, &count).join(" ");
             assert!(text.contains(expected), "{text}");
+        }
+    }
+
+    #[test]
+    fn the_holding_topics_of_a_target_are_named() {
+        assert_eq!(senders(&[]), None);
+        for (names, expected) in [
+            (&["a"][..], "of the holding topic `a`,"),
+            (&["a", "b"], "2 holding topics, such as `a`,"),
+        ] {
+            assert!(senders(names).is_some_and(|text| text.contains(expected)), "{names:?}");
         }
     }
 

@@ -8,6 +8,7 @@ use serde::Serialize;
 use crate::client::{Changes, ClientArguments, Resource, connect};
 use crate::cluster::moves::{self, Outcome};
 use crate::failure::Failure;
+use crate::holding;
 use crate::output::print;
 use crate::separator::pair;
 use crate::stakes::{self, Stakes};
@@ -38,7 +39,7 @@ pub(crate) struct AlterArguments {
     /// Have the broker check the settings, show which records they would delete, and change nothing
     #[arg(long, conflicts_with = "replication_factor")]
     dry_run: bool,
-    /// Do not ask on a terminal before settings that delete records
+    /// Do not ask on a terminal before settings that delete or send records
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -88,6 +89,7 @@ pub(super) fn run(arguments: &AlterArguments) -> Result<(), Failure> {
     }
     if has_configs {
         cluster.alter_configs(&topic, &changes, false)?;
+        holding::warn_of_missing_target(&mut cluster, &changes);
     }
     let (name, replication_factor) = (name.clone(), *replication_factor);
     print(client.output, &AlteredTopic { name, changes, replication_factor, reassignment })

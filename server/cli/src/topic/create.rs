@@ -10,8 +10,9 @@ use corelog_wire::messages::create_topics::{
 use serde::Serialize;
 
 use super::TIMEOUT_MS;
-use crate::client::{ClientArguments, Topic, connect, plain_value};
+use crate::client::{Changes, ClientArguments, Topic, connect, plain_value};
 use crate::failure::{Failure, check};
+use crate::holding;
 use crate::output::{counted, print, print_warning};
 use crate::separator::pair;
 
@@ -75,6 +76,8 @@ pub(super) fn run(arguments: &CreateArguments) -> Result<(), Failure> {
             "the topic exists, so the given configs were neither applied nor compared; \
              `corelog topic alter` changes them",
         );
+    } else {
+        holding::warn_of_missing_target(&mut cluster, &Changes::new(&arguments.configs, &[])?);
     }
     print(arguments.client.output, &done)
 }

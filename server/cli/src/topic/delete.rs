@@ -16,9 +16,10 @@ use crate::client::{ClientArguments, Resource, connect};
 use crate::confirm::confirm;
 use crate::escape::Escaped;
 use crate::failure::{Failure, check};
+use crate::holding;
 use crate::mirror::topics::mirror_of;
 use crate::output::print;
-use crate::stakes::{Cut, Stakes, check_protection, is_attended};
+use crate::stakes::{Stakes, check_protection, is_attended};
 
 /// The first version that lists states in place of names.
 const STATES: i16 = 6;
@@ -60,7 +61,8 @@ pub(super) fn run(arguments: &DeleteArguments) -> Result<(), Failure> {
     if *dry_run || !yes && is_attended(client.output) {
         let configs = cluster.configs(&Resource::topic(name)).unwrap_or_default();
         check_protection(name, &configs, ErrorCode::TopicDeletionDisabled, refused(name))?;
-        let loss = Stakes::of(&mut cluster, &topic, &configs, Cut::Topic);
+        let targets = holding::known_targets(&mut cluster);
+        let loss = Stakes::of_deletion(&mut cluster, &topic, &configs, &targets);
         if *dry_run {
             return print(client.output, &Preview { name, dry_run: true, loss });
         }

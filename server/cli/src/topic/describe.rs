@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use corelog_core::mirror;
+use corelog_core::{mirror, schedule};
 use serde::Serialize;
 
 use super::cores::{self, Cores, ReplicaCore};
@@ -13,12 +13,12 @@ use super::sizes::Size;
 use super::usage::{Uses, Verdict};
 use crate::bulk::Gaps;
 use crate::client::{ClientArguments, Config, Found, Partition, Resource, Topic, connect};
-use crate::clock;
 use crate::cluster::nodes::QUICK;
 use crate::escape::Escaped;
 use crate::failure::Failure;
 use crate::output::{Table, counted, print};
 use crate::remote::Tiers;
+use crate::{clock, holding};
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
 struct TopicDescription {
@@ -28,6 +28,9 @@ struct TopicDescription {
     /// The mirror that writes the topic.
     #[serde(skip_serializing_if = "Option::is_none")]
     mirror: Option<String>,
+    /// The topic to which a holding topic sends its records.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    target: Option<String>,
     #[serde(flatten)]
     size: Size,
     /// Absent if no broker keeps a record.
@@ -128,6 +131,7 @@ impl TopicDescription {
             id: topic.id.to_string(),
             internal: topic.internal,
             mirror: mirror.filter(|name| !name.is_empty()).map(str::to_owned),
+            target: holding::target(&configs).map(str::to_owned),
             size: Size::default(),
             usage: None,
             gaps: Gaps::default(),
@@ -147,6 +151,12 @@ impl fmt::Display for TopicDescription {
         writeln!(f, "{}: {partitions}, id {}{internal}", Escaped(&self.name), self.id)?;
         if let Some(mirror) = &self.mirror {
             writeln!(f, "mirrored by `{}`: read-only until it is promoted", Escaped(mirror))?;
+        }
+        if let Some(target) = &self.target {
+            let pauses = |one: &Config| one.name == schedule::PAUSED && one.text() == Some("true");
+            let state = if self.configs.iter().any(pauses) { " (paused)" } else { "" };
+            let target = Escaped(target);
+            writeln!(f, "holding topic{state}: records go to `{target}` when they are due")?;
         }
         writeln!(f)?;
         let head = ["partition", "leader", "replicas", "in sync", "earliest", "latest"];
@@ -253,6 +263,22 @@ mod tests {
         assert_eq!(json["partitions"][1]["leader"], serde_json::Value::Null);
         assert_eq!(json["configs"][0]["value"], serde_json::Value::Null);
         assert_eq!(json["configs"][1]["source"], "topic");
+    }
+
+    #[test]
+    fn a_holding_topic_names_its_target() {
+        let config = |name: &str, value: &str| {
+            let (name, value) = (name.into(), Some(value.into()));
+            Config::from(DescribeConfigsResourceResult { name, value, ..Default::default() })
+        };
+        for (target, paused, expected) in [
+            ("jobs", "false", "holding topic: records go to `jobs` when they are due"),
+            ("jobs", "true", "holding topic (paused): records go to `jobs` when they are due"),
+            ("", "true", ""),
+        ] {
+            let configs = vec![config(schedule::TARGET, target), config(schedule::PAUSED, paused)];
+            assert_eq!(described(configs).to_string().lines().nth(1), Some(expected));
+        }
     }
 
     #[test]

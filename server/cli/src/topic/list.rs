@@ -12,7 +12,7 @@ use crate::client::{ClientArguments, Cluster, Topic, connect};
 use crate::cluster::nodes::{BULK, QUICK};
 use crate::failure::Failure;
 use crate::output::{Table, print};
-use crate::{clock, embedded};
+use crate::{clock, embedded, holding};
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
 struct TopicList {
@@ -71,7 +71,11 @@ impl Chosen {
         let patience = if unused.is_some() { BULK } else { QUICK };
         let mut uses = Uses::ask(cluster, &topics, &[], patience);
         uses.add_gaps(&mut gaps);
-        let undecided = unused.map(|it| unused::select(&mut topics, &mut uses, it)).transpose()?;
+        let mut undecided = None;
+        if let Some(period) = unused {
+            let awaited = holding::awaited(cluster, &topics)?;
+            undecided = Some(unused::select(&mut topics, &mut uses, period, &awaited)?);
+        }
         unused::warn(undecided.as_deref().unwrap_or_default(), client.output);
         let listing = |(topic, verdict)| TopicListing {
             usage: uses.is_recorded.then_some(verdict),

@@ -14,6 +14,7 @@ use serde::Serialize;
 use crate::client::{ClientArguments, Config, Resource, Topic, connect};
 use crate::escape::Escaped;
 use crate::failure::{Failure, check};
+use crate::holding;
 use crate::mirror::topics::mirror_of;
 use crate::output::{Table, duration, print, size};
 use crate::remote::{Remote, Tiers};
@@ -24,6 +25,9 @@ struct TopicRetention {
     /// The mirror that writes the topic.
     #[serde(skip_serializing_if = "Option::is_none")]
     mirror: Option<String>,
+    /// The topic to which a holding topic sends its records.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    target: Option<String>,
     partitions: Vec<LogRow>,
     /// Only of a tiered topic whose configs the user may see.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -87,10 +91,11 @@ pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
         all.map(|index| told.remove(&index).unwrap_or(LogRow::offline(index))).collect();
     let mirror = mirror_of(&mut cluster, &topic);
     let is_tiered = partitions.iter().any(LogRow::is_tiered);
-    let configs = is_tiered.then(|| cluster.configs(&Resource::topic(name))).and_then(Result::ok);
-    let remote_retention = configs.as_deref().map(RemoteRetention::of);
+    let configs = cluster.configs(&Resource::topic(name)).ok();
+    let target = configs.as_deref().and_then(holding::target).map(str::to_owned);
+    let remote_retention = configs.as_deref().filter(|_| is_tiered).map(RemoteRetention::of);
     let name = name.to_owned();
-    print(client.output, &TopicRetention { name, mirror, partitions, remote_retention })
+    print(client.output, &TopicRetention { name, mirror, target, partitions, remote_retention })
 }
 
 fn request(topic: &Topic, partitions: Vec<i32>) -> DescribeLogDirsRequest {
@@ -226,6 +231,9 @@ impl fmt::Display for TopicRetention {
         if let Some(mirror) = &self.mirror {
             let rule = "records go when the source deletes them, until the topic is promoted";
             writeln!(f, "mirrored by `{}`: {rule}\n", Escaped(mirror))?;
+        } else if let Some(target) = &self.target {
+            let rule = "waiting records stay, and the scheduler applies the retention to sent ones";
+            writeln!(f, "holding topic of `{}`: {rule}\n", Escaped(target))?;
         }
         let is_tiered = self.partitions.iter().any(LogRow::is_tiered);
         let fate = if is_tiered { "leaves the disk" } else { "is deleted" };
@@ -235,7 +243,8 @@ impl fmt::Display for TopicRetention {
         Table(rows).fmt(f)?;
         let tiers = self.partitions.iter().map(|row| (row.partition, row.bytes, row.remote));
         Tiers(tiers.collect()).fmt(f)?;
-        let limits = self.remote_retention.as_ref().filter(|_| self.mirror.is_none());
+        let is_plain = self.mirror.is_none() && self.target.is_none();
+        let limits = self.remote_retention.as_ref().filter(|_| is_plain);
         limits.map_or(Ok(()), |limits| write!(f, "\n\n{}", limits.words()))
     }
 }
@@ -297,6 +306,7 @@ mod tests {
         let found = TopicRetention {
             name: "t".to_owned(),
             mirror: None,
+            target: None,
             partitions,
             remote_retention: None,
         };

@@ -1,7 +1,7 @@
 //! `corelog topic list --unused`: keeps the topics that were certainly not used, and says which
 //! others may be unused too.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::Serialize;
@@ -15,7 +15,8 @@ use crate::output::{OutputFormat, counted, print_warning};
 /// Topics that a warning names.
 const NAMED: usize = 5;
 
-/// A topic without a known use in the period, whose record does not cover all of it.
+/// A topic without a known use in the period, whose record does not cover all of it, or that has
+/// scheduled records.
 #[derive(Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Undecided {
     name: String,
@@ -32,7 +33,8 @@ pub(super) fn parse_period(text: &str) -> Result<Duration, String> {
         .ok_or_else(|| "give a time of at least a second with its unit, such as 30d or 12h".into())
 }
 
-/// Removes all but the unused ones from `topics` and from their `uses`.
+/// Removes all but the unused ones from `topics` and from their `uses`. Scheduled records wait in
+/// the `awaited` topics, or for them.
 ///
 /// # Errors
 /// No broker keeps a record.
@@ -40,6 +42,7 @@ pub(super) fn select(
     topics: &mut Vec<Topic>,
     uses: &mut Uses,
     period: Duration,
+    awaited: &BTreeSet<String>,
 ) -> Result<Vec<Undecided>, Failure> {
     if !uses.is_recorded && !topics.is_empty() {
         return Err(Failure::Declined(
@@ -56,7 +59,11 @@ pub(super) fn select(
         if topic.internal || topic.name.starts_with('_') {
             continue;
         }
-        match usage.is_unused(period_ms) {
+        let verdict = match usage.is_unused(period_ms) {
+            Ok(true) if awaited.contains(&topic.name) => Err(Doubt::Awaited),
+            other => other,
+        };
+        match verdict {
             Ok(true) => {
                 topics.push(topic);
                 uses.verdicts.push(usage);

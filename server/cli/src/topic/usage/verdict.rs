@@ -38,6 +38,8 @@ pub(in crate::topic) enum Doubt {
     Left(i32),
     Crashed(i32),
     Young,
+    /// No use is known, but one may be scheduled.
+    Awaited,
 }
 
 impl fmt::Display for Doubt {
@@ -52,6 +54,7 @@ impl fmt::Display for Doubt {
                 write!(f, "broker {id} has stopped without saving the last uses")
             }
             Doubt::Young => f.write_str("the topic, or a broker's record of it, is too new"),
+            Doubt::Awaited => f.write_str("scheduled records may wait in the topic, or for it"),
         }
     }
 }
