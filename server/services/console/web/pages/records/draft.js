@@ -31,7 +31,9 @@ import { DETAIL_BYTES } from "./view.js";
  * @property {HeaderDraft[]} headers
  */
 /**
- * @typedef {{topic: string, partition: string, compression: string, timestamp?: unknown}} Target
+ * `deliver` is "after" for the `delay`, "at" for the `time`, and otherwise means at once.
+ * @typedef {{topic: string, partition: string, compression: string, timestamp?: unknown,
+ *   deliver?: string, delay?: string, time?: string}} Target
  */
 
 const PARTS = /** @type {const} */ (["key", "value"]);
@@ -163,10 +165,13 @@ function schemaFlags(draft, parts) {
  * @param {Target} target
  * @returns {{args: string[] | null, input?: string, inputFile?: string, copiesInput?: boolean}}
  */
-export function produceCommand(draft, { topic, partition, compression, timestamp }) {
+export function produceCommand(draft, target) {
+  const { topic, partition, compression, timestamp, deliver } = target;
+  const when = (deliver === "after" ? target.delay : target.time)?.trim();
+  const waits = deliver === "after" || deliver === "at";
   const key = bytesOf(draft.key, "key");
   const value = draft.isTombstone ? null : bytesOf(draft.value, "value");
-  if (key === undefined || value === undefined || !topic) return { args: null };
+  if (key === undefined || value === undefined || !topic || (waits && !when)) return { args: null };
   const headers = draft.headers
     .filter((header) => header.key || header.value || header.shown !== undefined)
     .map((it) => ({ name: it.key, value: it.value === it.shown ? it.kept : it.value }));
@@ -178,6 +183,7 @@ export function produceCommand(draft, { topic, partition, compression, timestamp
   const flags = [
     ...flag("partition", partition),
     ...flag("compression", compression !== "none" && compression),
+    ...flag(`deliver-${deliver}`, waits && when),
     ...schemaFlags(draft, encoded),
   ];
   const input = `${stringify(record)}\n`;

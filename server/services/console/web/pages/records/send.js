@@ -13,6 +13,7 @@ import {
   useForm,
 } from "../../ui/index.js";
 import { sizeOf } from "./bytes.js";
+import { DeliveryFields } from "./delivery.js";
 import { draftOf, haveSameKey, NEW_DRAFT, produceCommand } from "./draft.js";
 import { Editor } from "./editor.js";
 import { recordCommand } from "./view.js";
@@ -46,7 +47,7 @@ function TargetFields({ form, usual }) {
  */
 export function Produce({ view: { topic, mode }, onDone }) {
   const [draft, setDraft] = useState(NEW_DRAFT);
-  const form = useForm({ partition: "", compression: "none" });
+  const form = useForm({ partition: "", compression: "none", deliver: "now", delay: "", time: "" });
   /** @param {import("../../lib/api.js").Outcome} outcome */
   const show = ({ value }) => {
     const [written] = value.partitions;
@@ -66,6 +67,7 @@ export function Produce({ view: { topic, mode }, onDone }) {
   >
     <${Editor} topic=${topic} draft=${draft} onChange=${setDraft} />
     <div class="fields"><${TargetFields} form=${form} /></div>
+    <${DeliveryFields} topic=${topic} form=${form} />
   <//>`;
 }
 

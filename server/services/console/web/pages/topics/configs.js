@@ -16,6 +16,8 @@ import { renderLoss, renderUndo } from "./loss.js";
 
 /** @typedef {import("./types.js").Config} Config */
 
+export const TARGET = "delivery.target.topic";
+
 const UNIT_HINTS = { milliseconds: "Such as 30s, 12h or 7d. ", bytes: "Such as 512KiB or 1GiB. " };
 // A new value of these can delete records.
 const DELETING = [
@@ -27,6 +29,8 @@ const DELETING = [
 ];
 const UNTIERING = "Turning tiering off deletes the records that are only in the object store.";
 const WARNING = "Records that the new setting does not keep are deleted.";
+const SENDING = "With a target, the topic sends the records that it already has to that topic.";
+const STOPPING = "Without a target, waiting records are not sent, and retention may delete them.";
 
 /**
  * @param {import("./types.js").Configs} configs
@@ -61,9 +65,12 @@ function defaultOf({ default: value, default_source: source, unit }) {
 /**
  * @param {Config} config
  * @param {string} size Of the topic's records, in parentheses.
+ * @param {boolean} isHolding Retention spares the waiting records of a holding topic.
  */
-function warningOf({ name, value }, size) {
+function warningOf({ name, value }, size, isHolding) {
+  if (name === TARGET) return isHolding ? STOPPING : SENDING;
   if (name === "remote.storage.enable" && value?.toLowerCase() === "true") return UNTIERING;
+  if (isHolding) return false;
   return DELETING.includes(name) && `${WARNING} The setting covers all records${size}.`;
 }
 
@@ -129,6 +136,7 @@ function Reset({ topic, config, warning }) {
 
 /** @param {{name: string, size: string, query: import("./types.js").Configs}} props */
 export function Configs({ name: topic, size, query }) {
+  const isHolding = Boolean(valueOf(query, TARGET));
   /** @param {Config} config */
   const row = (config) => ({
     config,
@@ -142,7 +150,7 @@ export function Configs({ name: topic, size, query }) {
   });
   /** @param {{config: Config}} row */
   const action = ({ config }) => {
-    const props = { topic, config, warning: warningOf(config, size) };
+    const props = { topic, config, warning: warningOf(config, size, isHolding) };
     return html`
       ${config.source === "topic" && html`<${Reset} ...${props} />`}
       ${!config.read_only && html`<${Edit} ...${props} />`}

@@ -108,6 +108,11 @@ export function Retention({ name, configs }) {
     html`<${Notice} tone="info" title="This topic is mirrored">
       Records go when the source deletes them. The limits apply once the topic is promoted.
     <//>`}
+    ${query.data?.target &&
+    !query.data.mirror &&
+    html`<${Notice} tone="info" title="This is a holding topic">
+      Waiting records stay. The scheduler applies the limits to those that it has sent.
+    <//>`}
     ${configs.data && html`<${Limits} name=${name} configs=${configs} />`}
     <${Loaded} query=${query} what="the retention">
       ${(/** @type {{partitions: Log[]}} */ { partitions }) => html`<${Table}

@@ -11,7 +11,7 @@ import { ClientTable } from "../clients/table.js";
 import { ChangeList } from "../changes/list.js";
 import { Acls } from "./acls.js";
 import { DeleteTopic, Grow, Pin, Protect, Replicate, RESTORE, SCHEMAS } from "./actions.js";
-import { Configs, valueOf } from "./configs.js";
+import { Configs, TARGET, valueOf } from "./configs.js";
 import { Consumers } from "./consumers.js";
 import { Health } from "./health.js";
 import { Partitions, recordsOf } from "./partitions.js";
@@ -80,6 +80,8 @@ function Badges({ topic, configs }) {
   const offline = topic.partitions.filter((one) => one.leader === null || one.remote?.held);
   const cores = valueOf(configs, "pinned.cores");
   const mirror = valueOf(configs, "mirror.name");
+  const target = valueOf(configs, TARGET);
+  const isPaused = valueOf(configs, "delivery.paused") === "true";
   return html`
     <${Health} offline=${offline.length} underReplicated=${behind.length} />
     ${topic.internal && html`<${Badge}>internal<//>`}
@@ -93,6 +95,11 @@ function Badges({ topic, configs }) {
     html`<a href=${paths.mirrors(mirror)} title="Read-only until it is promoted">
       <${Badge} tone="info" icon="mirrors">Mirrored by ${mirror}<//>
     </a>`}
+    ${target &&
+    html`<a href=${paths.topic(target)} title="Records go to that topic when they are due">
+      <${Badge} tone="info" icon="clock">Holding topic of ${target}<//>
+    </a>`}
+    ${target && isPaused && html`<${Badge} tone="warn">Delivery paused<//>`}
     ${cores && html`<${Badge} tone="info" icon="pin">Pinned to ${cores}<//>`}
   `;
 }
