@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use corelog_metadata::schedule::TARGET;
+
 use super::broker::Config;
 use super::table;
 use super::topic::{Cleanup, TopicConfig};
@@ -20,7 +22,7 @@ pub const INHERITED: [&str; 5] = [POLICY, RETENTION_MS, RETENTION_BYTES, LAG, TO
 /// Whether a topic config decides which records are kept.
 #[must_use]
 pub fn decides(name: &str) -> bool {
-    INHERITED.contains(&name) || name == TIERED
+    INHERITED.contains(&name) || name == TIERED || name == TARGET
 }
 
 /// Whether a broker's setting is the default of such a config.
@@ -40,6 +42,7 @@ pub struct Keeping {
     lag_ms: u64,
     tombstones_ms: u64,
     is_tiered: bool,
+    is_holding: bool,
 }
 
 /// Records that a change no longer keeps.
@@ -70,6 +73,7 @@ impl Keeping {
             lag_ms: topic.compaction.min_lag_ms,
             tombstones_ms: topic.compaction.delete_retention_ms,
             is_tiered: false,
+            is_holding: false,
         }
     }
 
@@ -80,6 +84,7 @@ impl Keeping {
         match (name, value.trim().parse::<i64>().map(|number| u64::try_from(number).ok())) {
             (POLICY, _) => (self.deletes, self.compacts) = (has("delete"), has("compact")),
             (TIERED, _) => self.is_tiered = value.trim().eq_ignore_ascii_case("true"),
+            (TARGET, _) => self.is_holding = !value.trim().is_empty(),
             (RETENTION_MS, Ok(limit)) => self.retention_ms = limit,
             (RETENTION_BYTES, Ok(limit)) => self.retention_bytes = limit,
             (LAG, Ok(Some(ms))) => self.lag_ms = ms,
@@ -97,17 +102,22 @@ impl Keeping {
 
     /// What is kept now, and would not be `after` a change.
     pub fn losses(self, after: Keeping) -> impl Iterator<Item = Loss> {
+        // Retention has spared a holding topic's waiting records, whatever its limits were.
+        let ends_holding = self.is_holding && !after.is_holding;
         let lowered = |limit: fn(Keeping) -> Option<u64>| {
             let [old, new] = [self, after].map(|one| limit(one).filter(|_| one.deletes));
-            new.filter(|new| old.is_none_or(|old| *new < old))
+            new.filter(|new| ends_holding || old.is_none_or(|old| *new < old))
         };
+        let [compacts, compacts_after] = [self, after].map(|one| one.compacts && !one.is_holding);
         let is_earlier = after.lag_ms < self.lag_ms || after.tombstones_ms < self.tombstones_ms;
         let losses = [
             lowered(|one| one.retention_ms).map(Loss::Age),
-            lowered(|one| one.retention_bytes).map(Loss::Size),
+            // With any limit of size, the scheduler keeps a sent record only for its grace period.
+            lowered(|one| one.retention_bytes.map(|most| if one.is_holding { 0 } else { most }))
+                .map(Loss::Size),
             (self.is_tiered && !after.is_tiered).then_some(Loss::Untiering),
-            (after.compacts && !self.compacts).then_some(Loss::Compaction),
-            (after.compacts && self.compacts && is_earlier).then_some(Loss::EarlierCompaction),
+            (compacts_after && !compacts).then_some(Loss::Compaction),
+            (compacts_after && compacts && is_earlier).then_some(Loss::EarlierCompaction),
         ];
         losses.into_iter().flatten()
     }
@@ -158,6 +168,10 @@ mod tests {
             ("min.compaction.lag.ms=9", "", &[]),
             ("remote.storage.enable=TRUE", "", &[Untiering]),
             ("", "remote.storage.enable=true", &[]),
+            ("", "delivery.target.topic=t", &[]),
+            ("delivery.target.topic=t", "", &[Age(100)]),
+            ("delivery.target.topic=t", "retention.ms=-1", &[]),
+            ("retention.bytes=5", "retention.bytes=5 delivery.target.topic=t", &[Size(0)]),
         ] {
             let losses = Vec::from_iter(keeping(before).losses(keeping(after)));
             assert_eq!(losses, expected, "{before:?} to {after:?}");

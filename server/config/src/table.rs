@@ -115,7 +115,7 @@ pub fn find_topic(name: &str) -> Option<&'static Setting> {
 /// clusters of Apache Kafka, which refuses these.
 #[must_use]
 pub fn is_described_only_when_set(name: &str) -> bool {
-    let prefixes = ["autopilot.", "confluent.", "deletion.", "mirror."];
+    let prefixes = ["autopilot.", "confluent.", "deletion.", "delivery.", "mirror."];
     prefixes.iter().any(|prefix| name.starts_with(prefix))
 }
 

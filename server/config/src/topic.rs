@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use corelog_coordinator::share::settings::DEAD_LETTER_TOPIC_CONFIG;
+use corelog_metadata::schedule;
 pub use corelog_metadata::settings::caching::Caching;
 pub use corelog_metadata::settings::log::Tiering;
 
@@ -49,6 +51,20 @@ pub struct TopicConfig {
     pub key_subjects: Option<SubjectNameStrategy>,
     /// The same for values.
     pub value_subjects: Option<SubjectNameStrategy>,
+    /// `None` unless the topic has a target. Then the scheduler applies `cleanup` and `retention`,
+    /// and nothing compacts the topic.
+    pub holding: Option<Holding>,
+}
+
+/// How a holding topic keeps and sends its records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Holding {
+    /// Nothing is sent.
+    pub is_paused: bool,
+    /// The least milliseconds that a sent record stays.
+    pub grace_ms: u64,
+    /// The most milliseconds from a record's produce until it is due.
+    pub max_delay_ms: u64,
 }
 
 /// How a serializer names the subject of a schema.
@@ -152,9 +168,26 @@ impl TopicConfig {
             return Err(TopicConfigError::UnknownName(name.clone()));
         }
         let (topic, mut errors) = TopicConfig::restore(config, overrides);
-        match errors.is_empty() {
-            true => topic.check_tiering().map(|()| topic).map_err(TopicConfigError::Tiered),
-            false => Err(errors.swap_remove(0)),
+        if !errors.is_empty() {
+            return Err(errors.swap_remove(0));
+        }
+        topic.check_tiering().map_err(TopicConfigError::Tiered)?;
+        topic.check_holding(overrides).map_err(TopicConfigError::Holding)?;
+        Ok(topic)
+    }
+
+    /// The rules between the configs of a holding topic. Brokers write dead letters with their own
+    /// rights, so those would reach the target without any user's right to write there.
+    fn check_holding(&self, overrides: &BTreeMap<String, String>) -> Result<(), &'static str> {
+        let letters = overrides.get(DEAD_LETTER_TOPIC_CONFIG);
+        if self.holding.is_none() {
+            Ok(())
+        } else if matches!(self.cleanup, Cleanup::Compact | Cleanup::CompactAndDelete) {
+            Err("compaction would delete waiting records; set cleanup.policy=delete")
+        } else if letters.is_some_and(|switch| switch.trim().eq_ignore_ascii_case("true")) {
+            Err("it cannot take dead letters; unset errors.deadletterqueue.group.enable")
+        } else {
+            Ok(())
         }
     }
 
@@ -292,7 +325,17 @@ impl TopicValues<'_> {
             value_subjects: self
                 .bool("confluent.value.schema.validation")
                 .then(|| self.strategy("confluent.value.subject.name.strategy")),
+            holding: self.holding(),
         }
+    }
+
+    fn holding(&self) -> Option<Holding> {
+        let holding = Holding {
+            is_paused: self.bool(schedule::PAUSED),
+            grace_ms: self.count(schedule::GRACE_MS),
+            max_delay_ms: self.count(schedule::MAX_DELAY_MS),
+        };
+        self.own(schedule::TARGET).map(|_| holding)
     }
 
     fn tiering(&self) -> Tiering {

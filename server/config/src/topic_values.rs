@@ -26,6 +26,9 @@ pub enum TopicConfigError {
     /// A config that a tiered topic cannot have.
     #[error("Invalid configuration of a tiered topic: {0}")]
     Tiered(String),
+    /// A config that a holding topic cannot have.
+    #[error("Invalid configuration of a topic with delivery.target.topic: {0}")]
+    Holding(&'static str),
     /// Compacted at the latest before it may be compacted. Milliseconds.
     #[error(
         "Invalid value {min} for configuration min.compaction.lag.ms: more than \

@@ -166,6 +166,7 @@ impl Limit {
             Outcome::Altered(results) => first(results, |refusal| match refusal {
                 AlterRefusal::UnknownTopic(_)
                 | AlterRefusal::ClusterRule(..)
+                | AlterRefusal::Target(_)
                 | AlterRefusal::Offline(..) => None,
                 AlterRefusal::TooLong { .. } => Some(Limit::Configs),
                 AlterRefusal::TooManyGroups(_)

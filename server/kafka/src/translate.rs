@@ -356,9 +356,9 @@ pub(crate) fn create(refusal: &CreateRefusal) -> ApiError {
         | CreateRefusal::PartitionsBesideAssignments(_) => ErrorCode::InvalidRequest,
         CreateRefusal::Name(_) | CreateRefusal::Collision(_) => ErrorCode::InvalidTopicException,
         CreateRefusal::Exists => ErrorCode::TopicAlreadyExists,
-        CreateRefusal::ConfigsWithoutValue(_) | CreateRefusal::ConfigTooLong { .. } => {
-            ErrorCode::InvalidConfig
-        }
+        CreateRefusal::ConfigsWithoutValue(_)
+        | CreateRefusal::ConfigTooLong { .. }
+        | CreateRefusal::Target(_) => ErrorCode::InvalidConfig,
         CreateRefusal::Assignment(_) => ErrorCode::InvalidReplicaAssignment,
         CreateRefusal::ReplicationFactor(_)
         | CreateRefusal::TooFewBrokers { .. }
@@ -404,6 +404,7 @@ pub(crate) fn alter(refusal: &AlterRefusal) -> ApiError {
         AlterRefusal::UnknownTopic(_) => ErrorCode::UnknownTopicOrPartition,
         AlterRefusal::TooLong { .. }
         | AlterRefusal::ClusterRule(..)
+        | AlterRefusal::Target(_)
         | AlterRefusal::Offline(..) => ErrorCode::InvalidConfig,
         AlterRefusal::TooManyGroups(_)
         | AlterRefusal::TooManySubscriptions(_)

@@ -3,6 +3,7 @@
 //! knows what each config means: they hold only if nobody else has changed them meanwhile.
 
 use crate::metadata::command::{AlterConfigs, Alteration, Altered, Configured};
+use crate::metadata::holding::{Roles, target_in};
 use crate::metadata::holds;
 use crate::metadata::image::{Configs, Image, tiered};
 use crate::metadata::record::{ConfigRecord, ConfigResource, MAX_STRING, Record};
@@ -23,6 +24,7 @@ pub fn decide(
     // Those that have configs, with those that get their first ones here.
     let mut groups = image.configured_group_count();
     let mut subscriptions = image.client_metrics().len();
+    let mut roles = Roles::of(image);
     let results = command.alterations.iter().map(|alteration| {
         check_lengths(&alteration.to)?;
         if *alteration.from != *present(image, &alteration.of)? {
@@ -30,6 +32,9 @@ pub fn decide(
         }
         check_reserved(alteration)?;
         check(alteration)?;
+        if let Some((topic, target)) = new_target(alteration) {
+            roles.admit(topic, target).map_err(AlterRefusal::Target)?;
+        }
         let is_new = alteration.from.is_empty() && !alteration.to.is_empty();
         if is_new && matches!(alteration.of, Configured::ClientMetrics(_)) {
             subscriptions += 1;
@@ -54,6 +59,14 @@ pub fn decide(
     });
     let results = results.collect();
     (records, results)
+}
+
+/// The topic of an alteration and its target, if that is a new one.
+#[must_use]
+pub fn new_target(Alteration { of, from, to }: &Alteration) -> Option<(&str, &str)> {
+    let Configured::Topic(topic) = of else { return None };
+    let target = target_in(to).filter(|target| target_in(from) != Some(*target))?;
+    Some((&**topic, target))
 }
 
 fn check_reserved(Alteration { of, to, .. }: &Alteration) -> Result<(), AlterRefusal> {

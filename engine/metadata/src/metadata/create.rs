@@ -9,6 +9,7 @@ use crate::id::{PartitionIndex, TopicId};
 use crate::metadata::command::{
     Assignment, Clamp, Cordoned, CreateResult, CreateTopics, Created, NewTopic,
 };
+use crate::metadata::holding::{Roles, target_in};
 use crate::metadata::image::{Configs, Image};
 use crate::metadata::name::{self, CLUSTER_METADATA};
 use crate::metadata::placer::{BrokerState, Placer, Replicas};
@@ -90,6 +91,7 @@ struct Creation<'a> {
     command: &'a CreateTopics,
     records: Vec<Record>,
     ids: BTreeSet<TopicId>,
+    roles: Roles<'a>,
     /// Partitions of the image and of the topics so far.
     partitions: u64,
 }
@@ -101,13 +103,16 @@ impl<'a> Creation<'a> {
         command: &'a CreateTopics,
     ) -> Creation<'a> {
         let ids = BTreeSet::from([TopicId::default(), TopicId::METADATA]);
-        let partitions = image.partition_count();
-        Creation { placer, image, command, records: Vec::new(), ids, partitions }
+        let (roles, partitions) = (Roles::of(image), image.partition_count());
+        Creation { placer, image, command, records: Vec::new(), ids, roles, partitions }
     }
 
     fn create(&mut self, topic: &NewTopic) -> Result<Created, CreateRefusal> {
         self.check_name(&topic.name)?;
         let configs = check_configs(&topic.configs)?;
+        if let Some(target) = target_in(&configs) {
+            self.roles.admit(&topic.name, target).map_err(CreateRefusal::Target)?;
+        }
         let layout = self.layout(topic)?;
         if self.command.limits.cordoned == Cordoned::All {
             return Err(match topic.assignments.is_empty() {

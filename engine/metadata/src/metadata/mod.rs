@@ -18,8 +18,8 @@
 //! - [`changes`]: the list of who has changed what
 //! - [`security`]: changes of ACLs, SCRAM credentials and delegation tokens
 //! - [`holds`]: held leaders of tiered partitions; [`tiering`]: the brokers' own commands
+//! - [`protection`]: the topics that must not be deleted; [`holding`]: those that have a target
 //! - [`command`]: what may be asked, and the answers; [`refusal`]: the answers that are no
-//! - [`protection`]: the topics that must not be deleted
 //! - [`replica_defaults`]: the replicas and the minimum ISR where no setting says
 //! - `placer`: the brokers of new partitions; `clear_elr`: the record that clears ELRs
 //! - `create`, `delete`, `grow`: what becomes of a request to create topics, to delete them, or to
@@ -44,6 +44,7 @@ mod elect;
 pub mod features;
 pub mod group_config;
 pub mod grow;
+pub mod holding;
 pub mod holds;
 pub mod image;
 pub mod job;

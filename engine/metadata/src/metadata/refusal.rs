@@ -10,6 +10,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use crate::id::{ProducerId, TopicId};
+use crate::metadata::holding::TargetFault;
 use crate::metadata::name::{CLUSTER_METADATA, NameFault};
 use crate::metadata::record::{BrokerId, MAX_STRING};
 
@@ -51,6 +52,8 @@ pub enum CreateRefusal {
         /// Bytes of the longer of the two.
         length: usize,
     },
+    /// `INVALID_CONFIG`: the topic cannot have its target.
+    Target(TargetFault),
     /// `INVALID_REQUEST`: a replication factor beside assignments.
     FactorBesideAssignments(i16),
     /// `INVALID_REQUEST`: a number of partitions beside assignments.
@@ -198,6 +201,8 @@ pub enum AlterRefusal {
     /// `INVALID_CONFIG`: a lower `min.insync.replicas` would take the eligible leaders of this
     /// offline partition, given by topic and number.
     Offline(Arc<str>, u32),
+    /// `INVALID_CONFIG`: the topic cannot have its new target.
+    Target(TargetFault),
 }
 
 /// `INVALID_UPDATE_VERSION`: why no feature was updated.
@@ -328,6 +333,7 @@ impl fmt::Display for CreateRefusal {
                 f,
                 "{partitions} partitions beside a manual assignment; set the number to -1"
             ),
+            CreateRefusal::Target(fault) => fault.fmt(f),
             CreateRefusal::Assignment(fault) => fault.fmt(f),
             CreateRefusal::ReplicationFactor(factor) => {
                 write!(f, "replication factor {factor}; give a positive one, or -1 for the default")
@@ -438,6 +444,7 @@ impl fmt::Display for AlterRefusal {
             AlterRefusal::TooLong { length } => {
                 write!(f, "a config of {length} bytes; names and values have at most {MAX_STRING}")
             }
+            AlterRefusal::Target(fault) => fault.fmt(f),
             AlterRefusal::ClusterRule(config, why) => write!(f, "{config} {why}"),
             AlterRefusal::Offline(topic, index) => write!(
                 f,

@@ -6,6 +6,7 @@ mod decide;
 mod directories;
 mod foreign;
 mod grow;
+mod holding;
 mod record;
 mod register;
 mod replay;

@@ -6,10 +6,8 @@ pub mod origin;
 
 pub use self::headers::{ATTEMPTS, BadTime, DELIVER_AFTER, DELIVER_AT, ERROR, due};
 pub use self::origin::{Inheritance, inheritance, origin};
+pub use crate::metadata::holding::{TARGET, any_holding, target_in};
 use crate::metadata::image::Topic;
-
-/// The topic config that names the target, and so makes a holding topic.
-pub const TARGET: &str = "delivery.target.topic";
 
 /// The topic config that stops the sending.
 pub const PAUSED: &str = "delivery.paused";
@@ -23,6 +21,9 @@ pub const MAX_DELAY_MS: &str = "delivery.max.delay.ms";
 /// The group whose offsets hold the scheduler's progress.
 pub const GROUP: &str = "__corelog_scheduler";
 
+/// The longest metadata of an offset of [`GROUP`], even if `offset.metadata.max.bytes` is lower.
+pub const MAX_PROGRESS_BYTES: usize = 4_096;
+
 /// The client id of a node's scheduler.
 pub const CLIENT_ID: &str = "corelog-scheduler";
 
@@ -32,5 +33,5 @@ pub const TRANSACTION_PREFIX: &str = "__corelog_scheduler:";
 /// The target of a holding topic.
 #[must_use]
 pub fn target_of(topic: &Topic) -> Option<&str> {
-    topic.configs.get(TARGET).map(|name| name.trim()).filter(|name| !name.is_empty())
+    target_in(&topic.configs)
 }

@@ -11,7 +11,7 @@ use crate::metadata::record::BrokerId;
 pub const CORELOG_VERSION: &str = "corelog.version";
 
 /// The levels of [`CORELOG_VERSION`] that this release supports.
-pub const CORELOG_LEVELS: RangeInclusive<i16> = 0..=HISTORY_LEVEL;
+pub const CORELOG_LEVELS: RangeInclusive<i16> = 0..=SCHEDULE_LEVEL;
 
 /// The level of [`CORELOG_VERSION`] from which a broker reports its log ends.
 pub const LOG_ENDS_LEVEL: i16 = 2;
@@ -26,6 +26,10 @@ pub const COPIES_LEVEL: i16 = 5;
 /// The level from which the store keeps a history. A cluster that has a store gets it as soon as
 /// every node supports it.
 pub const HISTORY_LEVEL: i16 = 6;
+
+/// The level that the first holding topic finalizes. An older broker would apply that topic's
+/// retention to the records that wait.
+pub const SCHEDULE_LEVEL: i16 = 7;
 
 /// No feature, but the order to purge the history. A request that lowers [`CORELOG_VERSION`] below
 /// [`HISTORY_LEVEL`] gives it by also setting this name to 0.

@@ -7,7 +7,7 @@ use crate::id::AgingTime;
 use crate::limits::{DEFAULT_PRODUCERS, POINT_SPACING};
 use crate::settings::caching::Caching;
 use crate::tiered::grace::Grace;
-use crate::{mirror, tiered};
+use crate::{mirror, schedule, tiered};
 
 /// What a log remembers of idempotent producers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -248,16 +248,18 @@ impl LogConfig {
 
     /// The config of a topic's logs, with these defaults. Internal topics never cache. Nor do
     /// mirrored topics, whose high watermark tells a promotion what is safe. Their log start
-    /// follows the source's, so their retention waits.
+    /// follows the source's, so their retention waits. Only the scheduler deletes the records of a
+    /// holding topic, since only it knows which have been sent.
     #[must_use]
     pub fn of_topic(&self, configs: &BTreeMap<String, String>, is_internal: bool) -> LogConfig {
         let mut config = self.with(configs);
         let has_mirror = configs.get(mirror::NAME).is_some_and(|name| !name.is_empty());
         config.is_mirrored = has_mirror && !is_internal;
         config.tiering.is_enabled &= !is_internal;
-        // The broker's default may change after a tiered topic was validated.
-        config.compaction.compacts &= !config.tiering.is_enabled;
-        config.retention.deletes &= !config.is_mirrored;
+        let is_holding = schedule::target_in(configs).is_some() && !is_internal;
+        // The broker's default may change after a tiered or holding topic was validated.
+        config.compaction.compacts &= !config.tiering.is_enabled && !is_holding;
+        config.retention.deletes &= !config.is_mirrored && !is_holding;
         if is_internal || config.is_mirrored {
             config.caching = Caching::OFF;
         }
@@ -302,4 +304,22 @@ pub struct MetadataLimits {
     pub segment_ms: u64,
     /// What stays of the log although two snapshots have it.
     pub retention: Retention,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_logs_of_a_holding_topic_neither_expire_nor_compact() {
+        for (target, is_cleaned) in [(None, true), (Some("jobs"), false)] {
+            let configs = [("cleanup.policy", "compact,delete"), ("local.retention.ms", "5")];
+            let configs = configs.into_iter().chain(target.map(|name| (schedule::TARGET, name)));
+            let configs: BTreeMap<String, String> =
+                configs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+            let config = LogConfig::default().of_topic(&configs, false);
+            assert_eq!([config.retention.deletes, config.compaction.compacts], [is_cleaned; 2]);
+            assert_eq!(config.local_retention().ms, Some(5));
+        }
+    }
 }

@@ -86,6 +86,21 @@ pub(crate) const TOPIC: &[Setting] = &[
          drop records. Unset, it is on for `_schemas` while that topic holds schemas. Other topics \
          describe it only while it is set.",
     ),
+    topic_row("delivery.grace.ms", long(0, LONG_MAX).of(Unit::Millis), &[]).default("10m").doc(
+        "A holding topic keeps a sent record for at least this time. A failover or a restore sends \
+         the records of up to twice this time again.",
+    ),
+    topic_row("delivery.max.delay.ms", long(0, LONG_MAX).of(Unit::Millis), &[])
+        .default("366d")
+        .doc("A holding topic refuses a batch with a record that is due later than this from now."),
+    topic_row("delivery.paused", Kind::Bool, &[])
+        .default("false")
+        .doc("Send no records of this holding topic. It still takes new ones."),
+    topic_row("delivery.target.topic", Kind::Text(Form::Any), &[]).doc(
+        "Hold each record until the time in its header `deliver-at` or `deliver-after`, and then \
+         send it to this topic. Retention applies only to sent records. The `delivery.` configs \
+         are described only while they are set.",
+    ),
     topic_row("errors.deadletterqueue.group.enable", Kind::Bool, &[])
         .default("false")
         .doc("Share groups may use the topic as their dead-letter queue."),

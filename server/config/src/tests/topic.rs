@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::super::topic::{
-    Caching, Cleanup, Compaction, Compression, Retention, Segment, SubjectNameStrategy, Timestamps,
-    TopicConfig, without_nulls,
+    Caching, Cleanup, Compaction, Compression, Holding, Retention, Segment, SubjectNameStrategy,
+    Timestamps, TopicConfig, without_nulls,
 };
 use super::{map, properties, toml};
 
@@ -39,6 +39,7 @@ fn a_topic_that_sets_nothing() {
         unclean_leader_election: false,
         key_subjects: None,
         value_subjects: None,
+        holding: None,
     };
     assert_eq!(topic(&[]), expected);
 }
@@ -93,8 +94,27 @@ fn its_own_settings_count() {
         unclean_leader_election: true,
         key_subjects: None,
         value_subjects: Some(SubjectNameStrategy::Topic),
+        holding: None,
     };
     assert_eq!(set, expected);
+}
+
+#[test]
+fn a_target_makes_a_holding_topic_that_is_not_compacted_and_takes_no_dead_letters() {
+    let (target, paused) = (("delivery.target.topic", "jobs"), ("delivery.paused", "true"));
+    let plain = Holding { is_paused: false, grace_ms: 600_000, max_delay_ms: 31_622_400_000 };
+    assert_eq!([target, paused].map(|one| topic(&[one]).holding), [Some(plain), None]);
+    let set = topic(&[target, paused, ("delivery.grace.ms", "1"), ("delivery.max.delay.ms", "2")]);
+    assert_eq!(set.holding, Some(Holding { is_paused: true, grace_ms: 1, max_delay_ms: 2 }));
+    assert_eq!((set.cleanup, set.retention), (Cleanup::Delete, topic(&[]).retention));
+    for (other, remedy) in [
+        (("cleanup.policy", "compact,delete"), "set cleanup.policy=delete"),
+        (("errors.deadletterqueue.group.enable", "true"), "cannot take dead letters"),
+    ] {
+        let error = TopicConfig::validate(&toml(""), &map(&[target, other])).unwrap_err();
+        assert!(error.to_string().contains(remedy), "{error}");
+    }
+    assert!(TopicConfig::validate(&toml(""), &map(&[(target.0, " ")])).is_err());
 }
 
 #[test]

@@ -12,6 +12,7 @@ use corelog_core::metadata::command::{Alteration, Configured};
 use corelog_core::metadata::protection::{self, PROTECTION, SCHEMAS, is_protected};
 use corelog_core::metadata::record::BrokerId;
 use corelog_core::metadata::{Image, Topic};
+use corelog_core::schedule::TARGET;
 use corelog_wire::error_code::ErrorCode;
 
 use super::{guarded_schemas, is_checked, may_hold_schemas};
@@ -63,7 +64,7 @@ fn depends_on_brokers(Alteration { of, from, to }: &Alteration) -> bool {
     let [policy, ms, bytes, lag, tombstones] = keeping::INHERITED;
     !matches!(of, Configured::Topic(_))
         || keeping::INHERITED.iter().any(|name| inherits(name) && is_changed(name))
-        || is_changed(&policy) && [ms, bytes].iter().any(inherits)
+        || [policy, TARGET].iter().any(is_changed) && [ms, bytes].iter().any(inherits)
         || inherits(&policy) && [lag, tombstones].iter().any(is_changed)
 }
 

@@ -1,6 +1,6 @@
 //! Commits: who may, and what is remembered.
 
-use corelog_metadata::mirror;
+use corelog_metadata::{mirror, schedule};
 
 use crate::big_endian::MAX_STRING;
 use crate::group::coordinator::{Group, GroupCoordinator, Output};
@@ -13,8 +13,11 @@ use crate::id::{Now, Timestamp};
 
 impl GroupCoordinator {
     pub(super) fn commit(&mut self, now: Now, asker: Asker, request: CommitRequest) -> Output {
-        let most = self.settings.max_metadata;
-        let full = self.groups.len() >= self.settings.max_groups;
+        // The limits for clients must not stop the scheduler.
+        let is_progress = request.group.as_str() == schedule::GROUP;
+        let least = if is_progress { schedule::MAX_PROGRESS_BYTES } else { 0 };
+        let most = self.settings.max_metadata.max(least);
+        let full = self.groups.len() >= self.settings.max_groups && !is_progress;
         self.turn(now, |groups, turn| {
             let group = groups.get(&request.group);
             let beside = group.filter(|group| is_synced_beside_members(group, &request, turn));
@@ -105,8 +108,10 @@ fn remembered(
     expires: Option<Timestamp>,
 ) -> (OffsetKey, Committed) {
     let CommitOffset { topic, topic_id, partition, offset, epoch, metadata } = offset;
-    // A record with an expiry has no field for the epoch. A mirror's own offsets are checkpoints.
-    let is_checked = expires.is_none() && !mirror::is_reserved_group(group.as_str());
+    // A record with an expiry has no field for the epoch. A mirror's own offsets are checkpoints,
+    // and the scheduler compares its progress with the log itself.
+    let is_own = mirror::is_reserved_group(group.as_str()) || group.as_str() == schedule::GROUP;
+    let is_checked = expires.is_none() && !is_own;
     let current = lost_end::current_epoch(turn.image, &topic, partition).filter(|_| is_checked);
     let (time, log_epoch) = (turn.now.wall, current.map(|(_, epoch)| epoch));
     let key = OffsetKey { group: group.clone(), topic, partition };

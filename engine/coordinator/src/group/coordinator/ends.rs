@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use corelog_metadata::schedule;
+
 use crate::group::coordinator::{Group, GroupCoordinator, Output, Undo};
 use crate::group::name::GroupId;
 use crate::group::offsets::Since;
@@ -144,12 +146,14 @@ impl GroupCoordinator {
         let Some(group) = group else { return Vec::new() };
         let (since, guarded) = (group.since(), guarded_topic(&self.image, id.as_str()));
         let retention = self.settings.retention_ms;
+        // Without its progress, the scheduler would send a holding topic's records again.
+        let can_expire = id.as_str() != schedule::GROUP;
         // What is committed again, and not durable yet, must not be removed behind that; nor twice.
         let is_coming = |key: &OffsetKey| coming.contains(key) || self.pending.has(key);
         let mut expired = group
             .offsets
             .all()
-            .filter(|(topic, ..)| !group.reads(topic) && guarded != Some(&***topic))
+            .filter(|(topic, ..)| can_expire && !group.reads(topic) && guarded != Some(&***topic))
             .filter(|(.., committed)| committed.is_expired(now.wall, since, retention))
             .map(|(topic, partition, _)| key(id, topic, partition))
             .filter(|key| !is_coming(key))

@@ -428,3 +428,22 @@ fn the_progress_of_a_redrive_stays_while_its_topic_takes_the_dead_letters() {
     world.topics.configure("w", TOPIC_CONFIG, None);
     assert_eq!(world.answer(delete), Reply::Delete(Ok(())));
 }
+
+#[test]
+fn the_schedulers_progress_is_exempt_from_the_limits_and_never_expires() {
+    use corelog_metadata::schedule;
+    let settings = GroupSettings { max_metadata: 10, max_groups: 1, ..GroupSettings::default() };
+    let mut world = World::with(settings);
+    assert_eq!(world.commit(commit("t", 0, 1)), Ok(vec![Ok(())]));
+    let progress = |bytes: usize| {
+        let mut request = CommitRequest { group: schedule::GROUP.into(), ..commit("t", 0, 3) };
+        request.offsets[0].metadata = "x".repeat(bytes).into();
+        request
+    };
+    let most = schedule::MAX_PROGRESS_BYTES;
+    assert_eq!(world.commit(progress(most)), Ok(vec![Ok(())]));
+    assert_eq!(world.commit(progress(most + 1)), Ok(vec![Err(GroupError::MetadataTooLarge)]));
+    world.pass(8 * 24 * HOUR);
+    let deleted = [GROUP, schedule::GROUP].map(|id| world.answer(Request::Delete(id.into())));
+    assert_eq!(deleted, [Reply::Delete(Err(GroupError::NotFound)), Reply::Delete(Ok(()))]);
+}

@@ -427,7 +427,7 @@ fn the_kind_of_the_controllers_sets_the_pace() {
         let mut run = Run::new(controller, first_start(), settings);
         run.pass(100);
         let features = &run.controller.registrations[0].features;
-        let is_short = features.contains(&(CORELOG_VERSION, 0..=6));
+        let is_short = features.contains(&(CORELOG_VERSION, 0..=7));
         run.controller.heartbeats.clear();
         run.pass(10_000);
         let found = (is_short, run.controller.heartbeats.len());

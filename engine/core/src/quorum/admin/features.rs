@@ -13,10 +13,11 @@ use crate::metadata::{Image, Record, clear_elr, features};
 use crate::quorum::draft::Draft;
 use crate::quorum::partitions::ELR_VERSION;
 use crate::settings::cluster::{
-    COPIES_LEVEL, CORELOG_HISTORY, CORELOG_LEVELS, CORELOG_VERSION, HISTORY_LEVEL, finalized_level,
+    COPIES_LEVEL, CORELOG_HISTORY, CORELOG_LEVELS, CORELOG_VERSION, HISTORY_LEVEL, SCHEDULE_LEVEL,
+    finalized_level,
 };
 use crate::settings::controller::{KRAFT_LEVEL, MIN_ISR};
-use crate::{mirror, tiered};
+use crate::{mirror, schedule, tiered};
 
 /// The other controllers, each with the features that it has reported for this decision; `None`
 /// for a silent voter. Registrations would not do: a controller registers only when it leads, and
@@ -87,6 +88,14 @@ pub(crate) fn in_use(image: &Image) -> Option<String> {
 }
 
 fn check_own_level(image: &Image, level: i16) -> Result<(), FeatureFault> {
+    if level < SCHEDULE_LEVEL.min(finalized_level(image))
+        && let Some(topic) = schedule::any_holding(image)
+    {
+        return Err(FeatureFault::InUse(format!(
+            "the topic {topic} has {}; let its records be sent, and then unset that",
+            schedule::TARGET
+        )));
+    }
     if level < HISTORY_LEVEL.min(finalized_level(image))
         && let Some(topic) = image.topics_by_id().find(|topic| is_protected(topic))
     {

@@ -3,6 +3,7 @@
 //!
 //! A new feature adds a level to `settings::cluster`, and its commands to [`needed_level`].
 
+use crate::metadata::alter::new_target;
 use crate::metadata::command::{Alteration, Configured};
 use crate::metadata::image::Configs;
 use crate::metadata::protection::PROTECTION;
@@ -10,14 +11,16 @@ use crate::metadata::tiering::TieringCommand;
 use crate::metadata::{Command, Image, Record, Refusal};
 use crate::quorum::admin::features::{VoterFeatures, check_nodes, in_use};
 use crate::settings::cluster::{
-    COPIES_LEVEL, CORELOG_VERSION, HISTORY_LEVEL, UNFINALIZED_LEVEL, finalized_level, was_lowered,
+    COPIES_LEVEL, CORELOG_VERSION, HISTORY_LEVEL, SCHEDULE_LEVEL, UNFINALIZED_LEVEL,
+    finalized_level, was_lowered,
 };
-use crate::{mirror, tiered};
+use crate::{mirror, schedule, tiered};
 
 /// The lowest level at which a command may run.
 #[must_use]
 pub fn needed_level(command: &Command) -> i16 {
     let makes_copies = match command {
+        _ if sets_target(command) => return SCHEDULE_LEVEL,
         _ if asks_for_history(command) || protects(command) => return HISTORY_LEVEL,
         Command::CreateTopics(create) => {
             let mut configs = create.topics.iter().flat_map(|topic| &topic.configs);
@@ -33,6 +36,30 @@ pub fn needed_level(command: &Command) -> i16 {
 pub(super) fn asks_for_history(command: &Command) -> bool {
     matches!(command, Command::Tiering(TieringCommand::SetConfigs(configs))
         if configs.iter().any(|(name, _)| name == tiered::RAISE_LEVEL))
+}
+
+/// Whether the command gives a topic a target, also in a restore.
+fn sets_target(command: &Command) -> bool {
+    let sets = |name: &str, value: &Option<String>| name == schedule::TARGET && value.is_some();
+    match command {
+        Command::CreateTopics(create) => {
+            let mut configs = create.topics.iter().flat_map(|topic| &topic.configs);
+            configs.any(|(name, value)| sets(name, value))
+        }
+        Command::AlterConfigs(alter) => {
+            alter.alterations.iter().any(|one| new_target(one).is_some())
+        }
+        Command::Tiering(
+            TieringCommand::RestoreTopic(topic) | TieringCommand::BeginTopic(topic, _),
+        ) => schedule::target_in(&topic.configs).is_some(),
+        Command::Tiering(TieringCommand::OpenTopic(_, configs)) => {
+            configs.iter().any(|(name, value)| sets(name, value))
+        }
+        Command::Tiering(TieringCommand::Restore(records)) => records
+            .iter()
+            .any(|record| matches!(record, Record::Config(it) if sets(&it.name, &it.value))),
+        _ => false,
+    }
 }
 
 /// Whether the command protects a topic. An older broker would delete that topic's records.

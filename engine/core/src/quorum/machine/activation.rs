@@ -9,7 +9,10 @@ use crate::quorum::notice::ControllerNotice;
 use crate::quorum::partitions::{self, Departure, ELR_VERSION};
 use crate::quorum::records;
 use crate::quorum::voters::Voter;
-use crate::settings::cluster::{CORELOG_VERSION, HISTORY_LEVEL, is_single_node};
+use crate::schedule::any_holding;
+use crate::settings::cluster::{
+    CORELOG_VERSION, HISTORY_LEVEL, SCHEDULE_LEVEL, finalized_level, is_single_node,
+};
 use crate::settings::controller::MIN_ISR;
 use crate::tiered;
 
@@ -20,6 +23,10 @@ pub(super) fn decide(draft: &mut Draft<'_>, own: &Voter, incarnation: [u8; 16]) 
         draft.write(records::register_controller(own, &protocols, incarnation));
     }
     adopt_single_node(draft);
+    // A single node has holding topics without a level, and a migration resets the level.
+    if finalized_level(draft.image()) < SCHEDULE_LEVEL && any_holding(draft.image()).is_some() {
+        draft.write(records::feature_level(CORELOG_VERSION, SCHEDULE_LEVEL));
+    }
     admin::adopt_min_isr(draft);
     let stopping = draft.image().brokers().filter(|one| one.is_shutting_down && !one.is_fenced);
     for id in Vec::from_iter(stopping.map(|broker| broker.id)) {

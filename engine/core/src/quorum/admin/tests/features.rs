@@ -39,7 +39,7 @@ fn a_level_needs_the_support_of_every_registered_broker_and_of_no_former_voter()
         (vec![("kraft.version", 1, false), ("metadata.version", 33, false)], Ok(0)),
         (vec![("kraft.version", 0, true)], Err(Unsupported(1..=1))),
         (vec![("metadata.version", 29, true)], Err(Unsupported(30..=33))),
-        (vec![(CORELOG_VERSION, 4, false)], Err(Unsupported(5..=6))),
+        (vec![(CORELOG_VERSION, 4, false)], Err(Unsupported(5..=7))),
         (vec![("other.version", 1, false)], Err(Unknown)),
     ] {
         let mut cluster = Cluster::without_racks(&[State::Active]);

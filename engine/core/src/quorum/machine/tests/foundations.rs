@@ -2,12 +2,14 @@
 
 use super::*;
 use crate::metadata::delta::Fate;
-use crate::metadata::record::{Broker, PartitionRecord};
+use crate::metadata::record::{Broker, ConfigRecord, ConfigResource, PartitionRecord};
 use crate::metadata::registration::{RegisterBroker, Registration};
 use crate::metadata::replay::{Input, Replay};
 use crate::metadata::{Controller, Delta, Record, batch};
 use crate::quorum::partitions::ELR_VERSION;
 use crate::record::batch::split;
+use crate::schedule::TARGET;
+use crate::settings::cluster::{SCHEDULE_LEVEL, finalized_level};
 use crate::settings::controller::MIN_ISR;
 
 fn min_isr(image: &Image, of: Option<BrokerId>) -> Option<String> {
@@ -108,6 +110,23 @@ fn a_single_node_continues_its_log_and_leads_again_without_an_unclean_election()
         }
         assert_eq!(copy, *rig.image());
     }
+}
+
+#[test]
+fn a_single_node_with_a_holding_topic_grows_into_a_cluster_with_its_level() {
+    let mut image = single_node();
+    let target = Record::Config(ConfigRecord {
+        resource: ConfigResource::Topic,
+        resource_name: "t1".to_owned(),
+        name: TARGET.to_owned(),
+        value: Some("jobs".to_owned()),
+    });
+    image.replay(&target).expect("it follows");
+    let id = SnapshotId { end: Offset(image.version().cast_signed()), epoch: LeaderEpoch(57) };
+    let mut rig = Rig::founded(Foundation::of_single_node(image, id, Timestamp(1)), settings());
+    rig.lead();
+    rig.commit();
+    assert_eq!(finalized_level(rig.image()), SCHEDULE_LEVEL);
 }
 
 #[test]

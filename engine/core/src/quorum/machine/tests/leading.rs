@@ -54,7 +54,7 @@ fn a_leader_is_active_once_its_first_decision_is_committed_and_requests_wait_for
     assert!(matches!(rig.response(register), Ok(Response::Register(_))));
 
     let own = rig.image().controller(BrokerId(1)).expect("it has registered");
-    assert!(own.features.contains(&(CORELOG_VERSION.into(), 0..=6)));
+    assert!(own.features.contains(&(CORELOG_VERSION.into(), 0..=7)));
     let end = rig.end();
     rig.fail_over();
     assert_eq!(rig.end(), end.plus(3), "an equal registration is not written again");

@@ -6,9 +6,10 @@ use crate::metadata::command::FeatureUpdate;
 use crate::metadata::image::Features;
 use crate::metadata::tiering::TieringCommand;
 use crate::settings::cluster::{
-    COPIES_LEVEL, CORELOG_HISTORY, HISTORY_LEVEL, UNFINALIZED_LEVEL, finalized_level,
+    COPIES_LEVEL, CORELOG_HISTORY, HISTORY_LEVEL, SCHEDULE_LEVEL, UNFINALIZED_LEVEL,
+    finalized_level,
 };
-use crate::{mirror, tiered};
+use crate::{mirror, schedule, tiered};
 
 /// The highest levels of 0.2.0, of 0.3.0 and of a node that has no history.
 const OLDEST: i16 = 2;
@@ -182,4 +183,28 @@ fn a_lowered_level_is_not_raised_unasked() {
     assert_eq!(finalized_level(rig.image()), 0);
     assert!(accepts(&mut rig, set_level(HISTORY_LEVEL, false), &voters));
     assert_eq!(finalized_level(rig.image()), HISTORY_LEVEL);
+}
+
+#[test]
+fn a_holding_topic_raises_the_level_and_keeps_it_up() {
+    const BEST: i16 = SCHEDULE_LEVEL;
+    let mut rig = Rig::active(settings());
+    rig.join(of_level(1, BEST));
+    let holding = || topic_with(1, schedule::TARGET, "jobs");
+    assert!(!accepts(&mut rig, holding(), &[BEST, HISTORY_LEVEL]));
+    assert!(accepts(&mut rig, holding(), &[BEST; 2]));
+    assert_eq!(finalized_level(rig.image()), BEST);
+    assert!(rig.register(of_level(6, HISTORY_LEVEL)).is_err());
+    for level in [0, HISTORY_LEVEL] {
+        assert!(!accepts(&mut rig, set_level(level, true), &[BEST; 2]), "{level}");
+    }
+    let held = rig.image().topic("t1").unwrap().configs.clone();
+    let change = |from, to| {
+        let alterations = vec![Alteration { of: Configured::Topic("t1".into()), from, to }];
+        Command::AlterConfigs(AlterConfigs { alterations, mode: Mode::Apply, max_groups: 0 })
+    };
+    assert!(accepts(&mut rig, change(held.clone(), Arc::default()), &[]));
+    assert!(accepts(&mut rig, set_level(0, true), &[BEST; 2]));
+    assert!(accepts(&mut rig, change(Arc::default(), held), &[BEST; 2]));
+    assert_eq!(finalized_level(rig.image()), BEST);
 }
