@@ -56,6 +56,7 @@ mod metadata;
 mod migrate;
 mod mirror;
 mod produce;
+mod queue;
 mod quota;
 mod schema;
 mod status;
@@ -129,6 +130,9 @@ enum Command {
     /// List, describe, delete and reset groups; send dead letters back.
     #[command(subcommand)]
     Group(group::GroupCommand),
+    /// Create a work queue, with a back-off and dead letters.
+    #[command(subcommand)]
+    Queue(queue::QueueCommand),
     /// List the clients with their rates, topics and harmful habits.
     #[command(subcommand)]
     Client(clients::ClientCommand),
@@ -204,6 +208,7 @@ impl Command {
                 | Command::Export(_)
                 | Command::Feature(_)
                 | Command::Mirror(_)
+                | Command::Queue(_)
                 | Command::Quota(_)
                 | Command::Schema(_)
         )
@@ -258,6 +263,7 @@ fn execute(command: Command) -> Result<ExitCode, Failure> {
         Command::Feature(command) => feature::run(command),
         Command::Topic(command) => topic::run(command),
         Command::Group(command) => group::run(command),
+        Command::Queue(command) => queue::run(&command),
         Command::Client(command) => clients::run(&command),
         Command::Transaction(command) => transaction::run(command),
         Command::Acl(command) => return acl::run(command),

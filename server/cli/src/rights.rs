@@ -7,6 +7,7 @@ use crate::failure::Failure;
 
 const CONFIG_GET: &str = "DESCRIBE_CONFIGS";
 const CONFIG_SET: &str = "ALTER_CONFIGS";
+const CONFIGURE: &str = "DESCRIBE, DESCRIBE_CONFIGS and ALTER_CONFIGS";
 const OPERATE: &str = "ALTER, ALTER_CONFIGS and DESCRIBE_CONFIGS";
 
 /// Words of the denials that name their own remedy.
@@ -44,6 +45,7 @@ const RIGHTS: &[(&str, [&str; 4])] = &[
     ("mirror status", ["", "", "", "DESCRIBE and DESCRIBE_CONFIGS"]),
     ("mirror", ["DESCRIBE and ALTER_CONFIGS", "", "", "ALTER and ALTER_CONFIGS"]),
     ("produce", ["WRITE", "", "", ""]),
+    ("queue", ["CREATE, WRITE and DESCRIBE_CONFIGS", CONFIGURE, "", "CREATE"]),
     ("quota list", ["", "", "", CONFIG_GET]),
     ("quota", ["", "", "", CONFIG_SET]),
     ("schema ddl", ["READ", "", "", ""]),

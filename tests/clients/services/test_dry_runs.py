@@ -26,6 +26,7 @@ CASES = (
     "connect alter --cluster=main --file=- c",
     "group reset readers --topic=t --to=latest",
     "group redrive queue",
+    "queue create jobs",
     "group reset queue --topic=queue --to=earliest",
     "topic delete-records t --partition=0 --before=1",
     "topic delete doomed",

@@ -90,6 +90,14 @@ pub(super) const ALLOWED: &[Row] = {
                 "encode value-schema key-schema value-message key-message schema-header avro-json",
             ],
         ),
+        (
+            "queue create",
+            Changes,
+            &[
+                "partitions replication-factor config backoff max-backoff delivery-limit",
+                "dead-letter-topic dry-run",
+            ],
+        ),
         ("quota list", Reads, &[ENTITY]),
         ("quota remove", Changes, &[ENTITY, "yes dry-run"]),
         ("quota set", Changes, &[ENTITY, "dry-run"]),

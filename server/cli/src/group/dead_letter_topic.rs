@@ -15,8 +15,15 @@ use crate::progress;
 const PREFIX: &str = "errors.deadletterqueue.topic.name.prefix";
 const AUTO_CREATE: &str = "errors.deadletterqueue.auto.create.topics.enable";
 
-/// Why `topic` takes no letters, with the remedy. What the caller may not describe is not checked.
-pub(crate) fn obstacle(cluster: &mut Cluster, topic: &str) -> Result<Option<String>, Failure> {
+/// A name for a group's dead-letter topic that has the brokers' prefix.
+pub(crate) fn name_for(cluster: &mut Cluster, group: &str) -> Result<String, Failure> {
+    let broker = broker_configs(cluster)?;
+    let prefix = text(&broker, PREFIX).filter(|prefix| !prefix.is_empty());
+    Ok(format!("{}{group}", prefix.unwrap_or("dlq.")))
+}
+
+/// Why a topic of this name would take no letters, whatever its configs are.
+pub(crate) fn name_obstacle(cluster: &mut Cluster, topic: &str) -> Result<Option<String>, Failure> {
     let levels = cluster.retrying(|cluster| Ok(feature_levels(cluster.any()?)?))?;
     if levels.get(SHARE_VERSION).is_none_or(|level| *level < DEAD_LETTER_LEVEL) {
         return Ok(Some(format!(
@@ -38,7 +45,15 @@ pub(crate) fn obstacle(cluster: &mut Cluster, topic: &str) -> Result<Option<Stri
              and `{shown}` does not; use a name such as `{prefix}{shown}`"
         )));
     }
-    let enable = format!("{DEAD_LETTER_TOPIC_CONFIG}=true");
+    Ok(None)
+}
+
+/// Why `topic` takes no letters, with the remedy. What the caller may not describe is not checked.
+pub(crate) fn obstacle(cluster: &mut Cluster, topic: &str) -> Result<Option<String>, Failure> {
+    if let Some(why) = name_obstacle(cluster, topic)? {
+        return Ok(Some(why));
+    }
+    let (shown, enable) = (Escaped(topic), format!("{DEAD_LETTER_TOPIC_CONFIG}=true"));
     match cluster.configs(&Resource::topic(topic)) {
         Ok(configs) if text(&configs, DEAD_LETTER_TOPIC_CONFIG).is_some_and(is_true) => Ok(None),
         Ok(_) => Ok(Some(format!(
@@ -50,7 +65,7 @@ pub(crate) fn obstacle(cluster: &mut Cluster, topic: &str) -> Result<Option<Stri
                 "there is no topic `{shown}`; correct the name, or run `{}`",
                 shell::command("topic create", topic, &format!("--config {enable}"))
             );
-            let creates = text(&broker, AUTO_CREATE).map(is_true);
+            let creates = text(&broker_configs(cluster)?, AUTO_CREATE).map(is_true);
             if creates.is_none() {
                 progress::warn(format_args!("{missing}, unless the brokers have {AUTO_CREATE}"));
             }

@@ -16,7 +16,7 @@ use crate::escape::Escaped;
 use crate::failure::Failure;
 use crate::output::counted;
 
-const COPY_CONFIG: &str = "errors.deadletterqueue.copy.record.enable";
+pub(crate) const COPY_CONFIG: &str = "errors.deadletterqueue.copy.record.enable";
 
 /// The most records, and bytes of their keys and values, that are read to count a group's letters.
 const COUNTED_RECORDS: i64 = 50_000;

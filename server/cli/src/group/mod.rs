@@ -13,7 +13,7 @@
 mod assignment;
 pub(crate) mod committed;
 pub(crate) mod dead_letter_topic;
-mod dead_letters;
+pub(crate) mod dead_letters;
 mod members;
 mod pace;
 mod rebalances;
@@ -31,7 +31,7 @@ mod restore;
 
 use clap::Subcommand;
 
-use super::client::ClientArguments;
+use super::client::{ClientArguments, Cluster};
 use super::confirm::Unasked;
 use super::failure::Failure;
 
@@ -76,6 +76,19 @@ pub(super) fn run(command: GroupCommand) -> Result<(), Failure> {
         GroupCommand::Reset(arguments) => reset::run(&arguments),
         GroupCommand::Restore(arguments) => restore::run(arguments),
         GroupCommand::Redrive(arguments) => redrive::run(&arguments),
+    }
+}
+
+/// The type of the group of this name, unless it is a share group or does not exist.
+pub(crate) fn other_type(
+    cluster: &mut Cluster,
+    name: &str,
+) -> Result<Option<&'static str>, Failure> {
+    match members::find(cluster, name) {
+        Err(Failure::NoGroup(_)) => {
+            Ok(streams::find(cluster, name, &[])?.map(|_| streams::STREAMS))
+        }
+        found => found.map(|_| Some("consumer")),
     }
 }
 

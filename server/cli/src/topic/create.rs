@@ -10,7 +10,7 @@ use corelog_wire::messages::create_topics::{
 use serde::Serialize;
 
 use super::TIMEOUT_MS;
-use crate::client::{Changes, ClientArguments, Topic, connect, plain_value};
+use crate::client::{Changes, ClientArguments, Cluster, Topic, connect, plain_value};
 use crate::failure::{Failure, check};
 use crate::holding;
 use crate::output::{counted, print, print_warning};
@@ -20,16 +20,8 @@ use crate::separator::pair;
 pub(crate) struct CreateArguments {
     /// Letters, digits, `.`, `_` and `-`
     name: String,
-    /// How many partitions [default: num.partitions of the node or the controllers]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
-    partitions: Option<i32>,
-    /// How many brokers have a copy [default: default.replication.factor of the node or the
-    /// controllers]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
-    replication_factor: Option<i16>,
-    /// A setting of the topic, such as retention.ms=7d or segment.bytes=1GiB; may be repeated
-    #[arg(long = "config", value_name = "KEY=VALUE", value_parser = pair)]
-    configs: Vec<(String, String)>,
+    #[command(flatten)]
+    shape: Shape,
     /// Succeed if the topic exists, and leave it as it is
     #[arg(long)]
     if_not_exists: bool,
@@ -37,29 +29,77 @@ pub(crate) struct CreateArguments {
     client: ClientArguments,
 }
 
+#[derive(Debug, Args)]
+pub(crate) struct Shape {
+    /// How many partitions [default: num.partitions of the node or the controllers]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
+    pub(crate) partitions: Option<i32>,
+    /// How many brokers have a copy [default: default.replication.factor of the node or the
+    /// controllers]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
+    pub(crate) replication_factor: Option<i16>,
+    /// A setting of the topic, such as retention.ms=7d or segment.bytes=1GiB; may be repeated
+    #[arg(long = "config", value_name = "KEY=VALUE", value_parser = pair)]
+    pub(crate) configs: Vec<(String, String)>,
+}
+
 #[derive(Debug, PartialEq, Eq, Serialize)]
-struct Created {
-    name: String,
+pub(crate) struct Created {
+    pub(crate) name: String,
     /// Brokers older than Kafka 2.8 do not tell.
     id: Option<String>,
-    partitions: Option<i32>,
-    replication_factor: Option<i16>,
+    pub(crate) partitions: Option<i32>,
+    pub(crate) replication_factor: Option<i16>,
     /// Only with `--if-not-exists`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    existed: Option<bool>,
+    pub(crate) existed: Option<bool>,
 }
 
 pub(super) fn run(arguments: &CreateArguments) -> Result<(), Failure> {
-    let request = request(arguments)?;
-    let mut cluster = connect(&arguments.client.bootstrap)?;
-    let name = arguments.name.as_str();
+    let CreateArguments { name, shape, if_not_exists, client } = arguments;
+    let request = request(name, shape)?;
+    let mut cluster = connect(&client.bootstrap)?;
+    let done = create(&mut cluster, &request, *if_not_exists)?;
+    let existed = done.existed == Some(true);
+    if let Some(config) = unused_local_retention(&shape.configs).filter(|_| !existed) {
+        print_warning(format_args!("{config} has no effect without remote.storage.enable=true"));
+    }
+    if existed && !shape.configs.is_empty() {
+        print_warning(
+            "the topic exists, so the given configs were neither applied nor compared; \
+             `corelog topic alter` changes them",
+        );
+    } else {
+        holding::warn_of_missing_target(&mut cluster, &Changes::new(&shape.configs, &[])?);
+    }
+    print(client.output, &done)
+}
+
+/// What a [`request`] would create.
+pub(crate) fn validate(
+    cluster: &mut Cluster,
+    request: &CreateTopicsRequest,
+) -> Result<Created, Failure> {
+    let request = CreateTopicsRequest { validate_only: true, ..request.clone() };
+    let name: &str = &request.topics[0].name;
+    let done = cluster.retrying(|cluster| created(name, cluster.controller()?.call(&request)?))?;
+    Ok(Created { id: None, existed: Some(false), ..done })
+}
+
+/// Sends a [`request`], and waits until the brokers know the topic.
+pub(crate) fn create(
+    cluster: &mut Cluster,
+    request: &CreateTopicsRequest,
+    if_not_exists: bool,
+) -> Result<Created, Failure> {
+    let name: &str = &request.topics[0].name;
     cluster.brokers()?;
     let is_new = cluster.has_several_brokers() && matches!(cluster.find_topic(name), Ok(None));
     let done = cluster.changing(
         |failure| is_new && failure.has_code(ErrorCode::TopicAlreadyExists),
-        |cluster| created(name, cluster.controller()?.call(&request)?),
+        |cluster| created(name, cluster.controller()?.call(request)?),
     );
-    let existed = arguments.if_not_exists
+    let existed = if_not_exists
         && done.as_ref().is_err_and(|failure| failure.has_code(ErrorCode::TopicAlreadyExists));
     let done = if existed { None } else { done? };
     cluster.await_topic(name, |topic| topic.is_some());
@@ -67,19 +107,8 @@ pub(super) fn run(arguments: &CreateArguments) -> Result<(), Failure> {
         Some(done) => done,
         None => Created::found(cluster.topic(name)?),
     };
-    done.existed = arguments.if_not_exists.then_some(existed);
-    if let Some(config) = unused_local_retention(&arguments.configs).filter(|_| !existed) {
-        print_warning(format_args!("{config} has no effect without remote.storage.enable=true"));
-    }
-    if existed && !arguments.configs.is_empty() {
-        print_warning(
-            "the topic exists, so the given configs were neither applied nor compared; \
-             `corelog topic alter` changes them",
-        );
-    } else {
-        holding::warn_of_missing_target(&mut cluster, &Changes::new(&arguments.configs, &[])?);
-    }
-    print(arguments.client.output, &done)
+    done.existed = if_not_exists.then_some(existed);
+    Ok(done)
 }
 
 fn unused_local_retention(configs: &[(String, String)]) -> Option<&'static str> {
@@ -92,18 +121,18 @@ fn unused_local_retention(configs: &[(String, String)]) -> Option<&'static str> 
 }
 
 /// -1 leaves the choice to the broker.
-fn request(arguments: &CreateArguments) -> Result<CreateTopicsRequest, Failure> {
+pub(crate) fn request(name: &str, shape: &Shape) -> Result<CreateTopicsRequest, Failure> {
     let config = |(name, value): &(String, String)| {
         let value = Some(plain_value(name, value)?.as_str().into());
         Ok(CreatableTopicConfig { name: name.as_str().into(), value })
     };
     Ok(CreateTopicsRequest {
         topics: vec![CreatableTopic {
-            name: arguments.name.as_str().into(),
-            num_partitions: arguments.partitions.unwrap_or(-1),
-            replication_factor: arguments.replication_factor.unwrap_or(-1),
+            name: name.into(),
+            num_partitions: shape.partitions.unwrap_or(-1),
+            replication_factor: shape.replication_factor.unwrap_or(-1),
             assignments: Vec::new(),
-            configs: arguments.configs.iter().map(config).collect::<Result<_, Failure>>()?,
+            configs: shape.configs.iter().map(config).collect::<Result<_, Failure>>()?,
         }],
         timeout_ms: TIMEOUT_MS,
         validate_only: false,
@@ -126,7 +155,7 @@ fn created(name: &str, response: CreateTopicsResponse) -> Result<Created, Failur
 }
 
 impl Created {
-    fn found(topic: Topic) -> Created {
+    pub(crate) fn found(topic: Topic) -> Created {
         Created {
             id: (!topic.id.is_zero()).then(|| topic.id.to_string()),
             partitions: topic.partitions.len().try_into().ok(),

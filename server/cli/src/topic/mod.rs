@@ -3,7 +3,7 @@
 
 mod alter;
 mod cores;
-mod create;
+pub(crate) mod create;
 mod delete;
 mod delete_records;
 mod describe;

@@ -243,9 +243,9 @@ impl Config {
         (!self.sensitive).then(|| self.value.as_deref().unwrap_or_default())
     }
 
-    /// Whether a topic sets it, rather than inheriting it.
+    /// Whether a topic or a group sets it, rather than inheriting it.
     pub fn is_own(&self) -> bool {
-        self.source == "topic"
+        matches!(self.source, "topic" | "group")
     }
 
     /// Whether nobody has set it.

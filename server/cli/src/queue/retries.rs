@@ -1,0 +1,88 @@
+//! How often a queue delivers a failed job, and after which pauses.
+
+use std::iter::successors;
+
+use clap::Args;
+use serde::Serialize;
+
+use crate::transaction::milliseconds;
+
+const MAX_BACKOFF_MS: i64 = 300_000;
+
+#[derive(Debug, Args)]
+pub(super) struct RetryArguments {
+    /// How long a job waits after its first failure; each further failure doubles the pause
+    #[arg(long, value_name = "DURATION", value_parser = milliseconds, default_value = "2s")]
+    backoff: i64,
+    /// Where the doubling ends [default: 5m, or --backoff if that is longer]
+    #[arg(long, value_name = "DURATION", value_parser = milliseconds)]
+    max_backoff: Option<i64>,
+    /// How often a job is delivered before it becomes a dead letter; the brokers allow up to
+    /// group.share.max.delivery.count.limit
+    #[arg(long, value_name = "N", default_value = "10")]
+    #[arg(value_parser = clap::value_parser!(i16).range(2..))]
+    delivery_limit: i16,
+}
+
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(super) struct Retries {
+    pub(super) backoff_ms: i64,
+    pub(super) max_backoff_ms: i64,
+    pub(super) delivery_limit: i16,
+    /// The least time from a job's first delivery to its last one. Jitter only lengthens a pause.
+    pub(super) outlasts_ms: i64,
+}
+
+impl RetryArguments {
+    /// The retries, or why the flags contradict each other.
+    pub(super) fn resolve(&self) -> Result<Retries, String> {
+        let (backoff_ms, delivery_limit) = (self.backoff, self.delivery_limit);
+        let max_backoff_ms = self.max_backoff.unwrap_or(MAX_BACKOFF_MS.max(backoff_ms));
+        if max_backoff_ms < backoff_ms {
+            return Err(format!(
+                "--max-backoff is shorter than the first pause of {backoff_ms} ms; raise it, or \
+                 lower --backoff"
+            ));
+        }
+        let next = |pause: &i64| Some(pause.saturating_mul(2).min(max_backoff_ms));
+        let pauses = successors(Some(backoff_ms), next).zip(1..delivery_limit);
+        let outlasts_ms = pauses.map(|(pause, _)| pause).fold(0, i64::saturating_add);
+        Ok(Retries { backoff_ms, max_backoff_ms, delivery_limit, outlasts_ms })
+    }
+}
+
+impl Retries {
+    /// As configs of the share group.
+    pub(super) fn configs(self) -> [(&'static str, String); 3] {
+        [
+            ("share.delivery.backoff.ms", self.backoff_ms.to_string()),
+            ("share.delivery.backoff.max.ms", self.max_backoff_ms.to_string()),
+            ("share.delivery.count.limit", self.delivery_limit.to_string()),
+        ]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Command, FromArgMatches};
+
+    use super::*;
+
+    #[test]
+    fn the_pauses_add_up_to_the_outage_that_a_job_outlasts() {
+        for (flags, expected) in [
+            ("", Some(810_000)),
+            ("--backoff 1s --delivery-limit 2", Some(1_000)),
+            ("--backoff 1s --max-backoff 3s --delivery-limit 5", Some(9_000)),
+            ("--backoff 10m --delivery-limit 3", Some(1_200_000)),
+            ("--backoff 0s", Some(0)),
+            ("--backoff 1s --max-backoff 1s --delivery-limit 32767", Some(32_766_000)),
+            ("--max-backoff 1s", None),
+        ] {
+            let command = RetryArguments::augment_args(Command::new("c").no_binary_name(true));
+            let matches = command.try_get_matches_from(flags.split_whitespace()).expect(flags);
+            let retries = RetryArguments::from_arg_matches(&matches).expect(flags).resolve();
+            assert_eq!(retries.ok().map(|it| it.outlasts_ms), expected, "{flags}");
+        }
+    }
+}
