@@ -18,10 +18,12 @@ use super::session::{
 };
 use super::wait::Wait;
 
-/// Connections with a request of bounded duration, dedicated ones, and unused ones.
-const REQUESTS_MAX: usize = 1024;
+/// For a pool of many callers, none of whom may crowd out the others.
+const SHARED: Limits = Limits { requests_per_route: REQUESTS_PER_ROUTE, requests: 1024, idle: 512 };
+/// For a pool of one caller.
+pub(super) const SOLE: Limits = Limits { requests_per_route: 256, requests: 4096, idle: 4096 };
+/// Dedicated connections.
 const DEDICATED_MAX: usize = 4096;
-const IDLE_MAX: usize = 512;
 /// Well below a broker's `connections.max.idle.ms`.
 pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 /// Identities whose metadata and producer ids are kept while no client has them, and how long.
@@ -33,6 +35,14 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(15);
 const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
 type Permits = [OwnedSemaphorePermit; 2];
+
+/// The most connections with a request of bounded duration, and the most unused ones.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Limits {
+    pub(super) requests_per_route: usize,
+    requests: usize,
+    idle: usize,
+}
 
 /// How long a connection is needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,6 +56,7 @@ pub(super) enum Usage {
 /// Connections by identity and broker.
 pub struct Pool {
     connector: Arc<dyn Connector>,
+    limits: Limits,
     requests: Arc<Semaphore>,
     dedicated: Arc<Semaphore>,
     /// The longest unused first.
@@ -85,9 +96,21 @@ impl Pool {
     /// An empty pool. It needs a runtime only from its first connection on.
     #[must_use]
     pub fn new(connector: Arc<dyn Connector>) -> Arc<Pool> {
+        Pool::with_limits(connector, SHARED)
+    }
+
+    /// An empty pool for one identity with up to a thousand readers and transactional producers.
+    /// A broker gets more of its requests at a time, and more connections stay open.
+    #[must_use]
+    pub fn for_one_caller(connector: Arc<dyn Connector>) -> Arc<Pool> {
+        Pool::with_limits(connector, SOLE)
+    }
+
+    fn with_limits(connector: Arc<dyn Connector>, limits: Limits) -> Arc<Pool> {
         Arc::new(Pool {
             connector,
-            requests: Arc::new(Semaphore::new(REQUESTS_MAX)),
+            limits,
+            requests: Arc::new(Semaphore::new(limits.requests)),
             dedicated: Arc::new(Semaphore::new(DEDICATED_MAX)),
             idle: Mutex::default(),
             sessions: Mutex::default(),
@@ -105,7 +128,7 @@ impl Pool {
         if sessions.len() >= SESSIONS_MAX {
             sessions.retain(|_, (session, _)| Arc::strong_count(session) > 1);
         }
-        let session = Arc::new(Session::new(identity.clone()));
+        let session = Arc::new(Session::new(identity.clone(), self.limits.requests_per_route));
         sessions.insert(identity, (session.clone(), now));
         session
     }
@@ -143,11 +166,12 @@ impl Pool {
             await_quota(route, &*self.connector, deadline).await?;
             return Ok([own, take(&self.dedicated, DEDICATED_MAX, "readers of all callers")?]);
         }
+        let Limits { requests_per_route, requests, .. } = self.limits;
         let what = "requests of one caller to one broker";
-        let own = self.acquire(&route.requests, deadline, REQUESTS_PER_ROUTE, what).await?;
+        let own = self.acquire(&route.requests, deadline, requests_per_route, what).await?;
         await_quota(route, &*self.connector, deadline).await?;
         let what = "requests of all callers";
-        Ok([own, self.acquire(&self.requests, deadline, REQUESTS_MAX, what).await?])
+        Ok([own, self.acquire(&self.requests, deadline, requests, what).await?])
     }
 
     /// One of `most` permits for `what`.
@@ -282,7 +306,7 @@ impl Drop for Dedicated {
         self.route.throttle(connection.throttled_until());
         let mut idle = lock(&self.pool.idle);
         idle.push_back(Idle { route: self.route.clone(), connection, since: Instant::now() });
-        if idle.len() > IDLE_MAX {
+        if idle.len() > self.pool.limits.idle {
             idle.pop_front();
         }
     }

@@ -85,11 +85,12 @@ pub(super) struct Session {
     pub(super) idle_producers: Mutex<Vec<ProducerState>>,
     /// Chooses the partition for the next records without a key.
     pub(super) turn: AtomicU64,
+    requests_per_route: usize,
     routes: Mutex<HashMap<Destination, Arc<Route>>>,
 }
 
 impl Session {
-    pub(super) fn new(identity: Identity) -> Session {
+    pub(super) fn new(identity: Identity, requests_per_route: usize) -> Session {
         Session {
             identity,
             view: Mutex::default(),
@@ -97,13 +98,14 @@ impl Session {
             producing: Arc::new(Semaphore::new(PRODUCERS_PER_IDENTITY)),
             idle_producers: Mutex::default(),
             turn: AtomicU64::new(RandomState::new().hash_one(())),
+            requests_per_route,
             routes: Mutex::default(),
         }
     }
 
     pub(super) fn route(&self, destination: Destination) -> Arc<Route> {
         let new = |(broker, _): &Destination| {
-            let requests = Arc::new(Semaphore::new(REQUESTS_PER_ROUTE));
+            let requests = Arc::new(Semaphore::new(self.requests_per_route));
             Arc::new(Route { broker: broker.clone(), requests, throttled_until: Mutex::default() })
         };
         lock(&self.routes).entry(destination).or_insert_with_key(new).clone()

@@ -1,5 +1,6 @@
 //! Which connection a request gets, and where the request goes.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use corelog_wire::api::ApiKey;
@@ -11,9 +12,9 @@ use tokio::time::Instant;
 
 use super::mock::{Act, Mock, caller};
 use crate::ClientError;
-use crate::nonblocking::pool::IDLE_TIMEOUT;
+use crate::nonblocking::pool::{IDLE_TIMEOUT, SOLE};
 use crate::nonblocking::session::REQUESTS_PER_ROUTE;
-use crate::nonblocking::{Error, Identity, LATEST, Target};
+use crate::nonblocking::{Error, Identity, LATEST, Pool, Target};
 
 #[tokio::test]
 async fn concurrent_requests_use_a_bounded_number_of_connections() {
@@ -32,6 +33,22 @@ async fn concurrent_requests_use_a_bounded_number_of_connections() {
     mock.gate.add_permits(3 * REQUESTS_PER_ROUTE);
     assert!(calls.join_all().await.iter().all(Result::is_ok));
     assert_eq!(mock.state().opened.len(), REQUESTS_PER_ROUTE + 1);
+}
+
+#[tokio::test]
+async fn the_only_caller_of_a_pool_has_more_requests_at_a_time() {
+    let (mock, count) = (Mock::new(&[1]), SOLE.requests_per_route / 4);
+    let client = Pool::for_one_caller(Arc::new(mock.clone())).client(Identity::Node);
+    let mut calls = JoinSet::new();
+    for _ in 0..count {
+        mock.script(ApiKey::Metadata, Act::Hold);
+        let client = client.clone();
+        calls.spawn(async move { client.metadata(None).await });
+    }
+    mock.await_count(ApiKey::Metadata, count).await;
+    mock.gate.add_permits(count);
+    assert!(calls.join_all().await.iter().all(Result::is_ok));
+    assert!(mock.state().opened.len() > REQUESTS_PER_ROUTE);
 }
 
 #[tokio::test]
