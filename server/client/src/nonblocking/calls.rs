@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use corelog_wire::api::Request;
 use corelog_wire::error_code::ErrorCode;
+use tokio::time::Instant;
 
 use super::client::Client;
 use super::connector::Broker;
@@ -12,6 +13,7 @@ use super::pool::{Dedicated, Usage};
 use super::routing::Target;
 use super::session::Traffic;
 use super::wait::{Backoff, Wait};
+use crate::lookup::Key;
 
 impl Client {
     /// One attempt. The caller reads the error codes of the response, and calls
@@ -67,6 +69,43 @@ impl Client {
         }
     }
 
+    /// As [`Client::retrying`], for requests that may have to wait for the end of a transaction.
+    /// A final code is an error, and so is UNKNOWN_TOPIC_ID, for which the request may be at fault.
+    pub(super) async fn ask_coordinator<R: Request>(
+        &self,
+        key: Key<'_>,
+        request: &R,
+        code: fn(&R::Response) -> ErrorCode,
+        deadline: Instant,
+    ) -> Result<R::Response, Error> {
+        let (mut backoff, mut brief) = (Backoff::until(deadline), Backoff::brief(deadline));
+        let wait = Wait::attempt(deadline);
+        loop {
+            let result = match self.coordinator(key, deadline).await {
+                Ok(broker) => self.send(Some(broker), request, Usage::Request, wait).await,
+                Err(error) => Err(error),
+            };
+            let error = match result {
+                Ok(response) => match code(&response) {
+                    ErrorCode::None => return Ok(response),
+                    code => Error::refused(code, &format!("{} for {key}", R::API.name())),
+                },
+                Err(error) => error,
+            };
+            match error.code() {
+                Some(ErrorCode::ConcurrentTransactions | ErrorCode::UnstableOffsetCommit) => {
+                    brief.retry(error).await?;
+                }
+                Some(ErrorCode::UnknownTopicId) => return Err(error),
+                _ if !error.is_retriable() => return Err(error),
+                _ => {
+                    self.view().doubt_coordinator(key);
+                    backoff.retry(error).await?;
+                }
+            }
+        }
+    }
+
     /// A connection for requests that a broker holds for long, such as JoinGroup. Each of its
     /// calls has this client's timeout, until [`super::Connection::set_timeout`].
     pub async fn dedicated(&self, target: Target<'_>) -> Result<Dedicated, Error> {
@@ -90,7 +129,9 @@ impl Client {
     async fn dedicate(&self, target: Target<'_>, wait: Wait) -> Result<Dedicated, Error> {
         let broker = match target {
             // A member connects anew because its coordinator has changed.
-            Target::Group(group) => Some(self.find_coordinator(group, wait.deadline).await?),
+            Target::Group(group) => {
+                Some(self.find_coordinator(Key::Group(group), wait.deadline).await?)
+            }
             _ => self.route(target, wait.deadline).await?,
         };
         self.lease(broker, Traffic::Other, Usage::Dedicated, wait).await

@@ -1,12 +1,14 @@
 //! The client on tokio, for services that act for many callers at once. All futures are `Send`.
 //!
 //! A [`Connector`] opens a [`Connection`] for an [`Identity`]. A [`Pool`] keeps connections, and
-//! gives a [`Client`] for each identity, which routes, retries and produces. A [`Fetcher`] reads.
+//! gives a [`Client`] for each identity, which routes, retries and produces. A [`Fetcher`] reads,
+//! and a [`Transactional`] writes in transactions.
 //!
 //! `view`, `producer::delivery` and `fetcher::reading` decide, and have no I/O.
 
 mod calls;
 mod client;
+mod committed;
 mod connection;
 mod connector;
 mod error;
@@ -28,7 +30,8 @@ pub use error::Error;
 pub use fetcher::{FetchOptions, Fetched, Fetcher, PartitionError};
 pub use futures_util::future::BoxFuture;
 pub use pool::{Dedicated, Pool};
-pub use record::{Produced, ProducerRecord, Record};
+pub use producer::{Commit, Transactional};
+pub use record::{Produced, ProducerRecord, Record, Refused};
 pub use routing::Target;
 
 pub use crate::fetch::{EARLIEST, LATEST};

@@ -32,6 +32,15 @@ pub struct Produced {
     pub is_append_time: bool,
 }
 
+/// A record that its topic refuses for its own sake.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Refused {
+    /// Its place among the records of the call.
+    pub index: usize,
+    /// The broker's message, and the name of the error code.
+    pub reason: String,
+}
+
 /// A record that was read. Its bytes may share the memory of a whole fetch response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {

@@ -63,7 +63,14 @@ impl Client {
     /// The topic as it was a few seconds ago at most. It is not created: a missing topic is
     /// UNKNOWN_TOPIC_OR_PARTITION at once.
     pub async fn topic(&self, name: &str) -> Result<Arc<Topic>, Error> {
-        let deadline = self.deadline();
+        self.topic_until(name, self.deadline()).await
+    }
+
+    pub(super) async fn topic_until(
+        &self,
+        name: &str,
+        deadline: Instant,
+    ) -> Result<Arc<Topic>, Error> {
         let mut backoff = Backoff::until(deadline);
         loop {
             match self.look_up(name, Purpose::Describe, deadline).await {
@@ -81,7 +88,7 @@ impl Client {
 
     /// The next use of the group asks another broker for its coordinator.
     pub fn forget_group(&self, group: &str) {
-        self.view().doubt_group(group);
+        self.view().doubt_coordinator(Key::Group(group));
     }
 
     /// After a failure that another broker may not have.
@@ -110,14 +117,21 @@ impl Client {
                 }
                 self.leader(&topic, index)?
             }
-            Target::Group(group) => {
-                let known = self.view().coordinator(group, Instant::now());
-                match known {
-                    Some(coordinator) => coordinator,
-                    None => self.find_coordinator(group, deadline).await?,
-                }
-            }
+            Target::Group(group) => self.coordinator(Key::Group(group), deadline).await?,
         }))
+    }
+
+    /// One attempt to get a coordinator, from the cache if possible.
+    pub(super) async fn coordinator(
+        &self,
+        key: Key<'_>,
+        deadline: Instant,
+    ) -> Result<Arc<Broker>, Error> {
+        let known = self.view().coordinator(key, Instant::now());
+        match known {
+            Some(coordinator) => Ok(coordinator),
+            None => Box::pin(self.find_coordinator(key, deadline)).await,
+        }
     }
 
     pub(super) fn leader(&self, topic: &Topic, partition: i32) -> Result<Arc<Broker>, Error> {
@@ -192,31 +206,30 @@ impl Client {
 
     pub(super) async fn find_coordinator(
         &self,
-        group: &str,
+        key: Key<'_>,
         deadline: Instant,
     ) -> Result<Arc<Broker>, Error> {
-        let source = self.view().coordinator_source(group);
+        let source = self.view().coordinator_source(key);
         if source.is_some() {
             let wait = Wait::until(after(BRIEFLY).min(deadline));
-            if let Ok(found) = self.coordinator_at(source, group, wait).await {
+            if let Ok(found) = self.coordinator_at(source, key, wait).await {
                 return Ok(found);
             }
         }
-        self.coordinator_at(None, group, Wait::attempt(deadline)).await
+        self.coordinator_at(None, key, Wait::attempt(deadline)).await
     }
 
     async fn coordinator_at(
         &self,
         source: Option<Arc<Broker>>,
-        group: &str,
+        key: Key<'_>,
         wait: Wait,
     ) -> Result<Arc<Broker>, Error> {
-        let key = Key::Group(group);
         let request = lookup::coordinator_request(key, FindCoordinatorRequest::SERVED.max);
         let response = self.send(source.clone(), &request, Usage::Request, wait).await?;
         let found = lookup::coordinator(key, response)?;
         let port = u16::try_from(found.port).map_err(|_| ClientError::NoBroker(found.node_id))?;
         let found = Broker { id: found.node_id, host: found.host.into(), port, rack: None };
-        Ok(self.view().learn_coordinator(group, found, source, Instant::now()))
+        Ok(self.view().learn_coordinator(key, found, source, Instant::now()))
     }
 }

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::connector::Broker;
 use crate::failure::Failure;
-use crate::lookup::named;
+use crate::lookup::{Key, named};
 use crate::topic::Topic;
 
 /// How long metadata are used without asking again.
@@ -23,7 +23,7 @@ const CROSS_CHECK_IN_DOUBT: Duration = Duration::from_millis(250);
 const CROSS_CHECK: Duration = Duration::from_secs(10);
 /// How many brokers are asked in one round.
 const WITNESSES: usize = 3;
-/// Topics, and groups, that are remembered.
+/// Topics, groups and transactional ids that are remembered, of each kind.
 const ENTRIES_MAX: usize = 1024;
 /// An entry that nobody has refreshed for so long is dropped.
 const UNUSED: Duration = Duration::from_secs(60);
@@ -38,6 +38,7 @@ pub(super) struct View {
     turn: usize,
     topics: HashMap<String, Known>,
     groups: HashMap<String, Coordinated>,
+    transactional_ids: HashMap<String, Coordinated>,
 }
 
 #[derive(Debug)]
@@ -153,20 +154,30 @@ impl View {
         Some(known.topic.clone())
     }
 
-    pub(super) fn coordinator(&self, group: &str, now: Instant) -> Option<Arc<Broker>> {
-        let known = self.groups.get(group).filter(|known| !known.is_doubted)?;
+    /// The coordinators of the key's kind, and its name among them.
+    fn coordinators<'a>(&mut self, key: Key<'a>) -> (&mut HashMap<String, Coordinated>, &'a str) {
+        match key {
+            Key::Group(name) => (&mut self.groups, name),
+            Key::TransactionalId(name) => (&mut self.transactional_ids, name),
+        }
+    }
+
+    pub(super) fn coordinator(&mut self, key: Key<'_>, now: Instant) -> Option<Arc<Broker>> {
+        let (all, name) = self.coordinators(key);
+        let known = all.get(name).filter(|known| !known.is_doubted)?;
         (now < known.at + MAX_AGE).then(|| known.coordinator.clone())
     }
 
     /// Whom to ask for the coordinator: the same broker as before, and another after a failure.
-    pub(super) fn coordinator_source(&mut self, group: &str) -> Option<Arc<Broker>> {
-        let known = self.groups.get(group)?;
+    pub(super) fn coordinator_source(&mut self, key: Key<'_>) -> Option<Arc<Broker>> {
+        let (all, name) = self.coordinators(key);
+        let known = all.get(name)?;
         if known.is_doubted { self.next_brokers(1).pop() } else { known.source.clone() }
     }
 
     pub(super) fn learn_coordinator(
         &mut self,
-        group: &str,
+        key: Key<'_>,
         found: Broker,
         source: Option<Arc<Broker>>,
         now: Instant,
@@ -175,26 +186,29 @@ impl View {
         let known = self.broker(found.id);
         let same = known.filter(|known| known.host == found.host && known.port == found.port);
         let coordinator = same.unwrap_or_else(|| Arc::new(found));
-        if self.groups.len() >= ENTRIES_MAX {
-            self.groups.clear();
+        let (all, name) = self.coordinators(key);
+        if all.len() >= ENTRIES_MAX {
+            all.clear();
         }
         let entry =
             Coordinated { coordinator: coordinator.clone(), source, at: now, is_doubted: false };
-        self.groups.insert(group.to_owned(), entry);
+        all.insert(name.to_owned(), entry);
         coordinator
     }
 
-    /// The group's coordinator may have changed.
-    pub(super) fn doubt_group(&mut self, group: &str) {
-        if let Some(known) = self.groups.get_mut(group) {
+    /// The coordinator may have changed.
+    pub(super) fn doubt_coordinator(&mut self, key: Key<'_>) {
+        let (all, name) = self.coordinators(key);
+        if let Some(known) = all.get_mut(name) {
             known.is_doubted = true;
         }
     }
 
-    /// Drops the topics and groups that are no longer used.
+    /// Drops the topics and coordinators that are no longer used.
     pub(super) fn expire(&mut self, now: Instant) {
         self.topics.retain(|_, known| now < known.at + UNUSED);
         self.groups.retain(|_, known| now < known.at + UNUSED);
+        self.transactional_ids.retain(|_, known| now < known.at + UNUSED);
     }
 
     /// Brokers in turn; none on a single node.

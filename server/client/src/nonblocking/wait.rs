@@ -12,6 +12,7 @@ pub(super) const ATTEMPT: Duration = Duration::from_secs(8);
 pub(super) const BROKER_TIMEOUT_MS: i32 = 5_000;
 
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
+const FIRST_BRIEF_PAUSE: Duration = Duration::from_millis(1);
 const LONGEST_PAUSE: Duration = Duration::from_millis(500);
 /// Longer waits are shortened, so that no sum overflows.
 const FOR_EVER: Duration = Duration::from_secs(365 * 24 * 3600);
@@ -57,6 +58,11 @@ pub(super) struct Backoff {
 impl Backoff {
     pub(super) fn until(deadline: Instant) -> Backoff {
         Backoff { deadline, pause: FIRST_PAUSE }
+    }
+
+    /// For the end of a transaction, which takes about as long as one write.
+    pub(super) fn brief(deadline: Instant) -> Backoff {
+        Backoff { deadline, pause: FIRST_BRIEF_PAUSE }
     }
 
     /// Waits before the next attempt. Returns false if that attempt would have too little time.

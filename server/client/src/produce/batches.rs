@@ -9,10 +9,13 @@ use corelog_base::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Sequence
 
 /// Bytes of a batch, before compression: half of what brokers take by default.
 const BATCH_BYTES: usize = 512 << 10;
+/// The same in a transaction, whose producer splits a batch that is too large: a little less than
+/// brokers take by default, because compression may add some.
+const TRANSACTIONAL_BATCH_BYTES: usize = 1_000_000;
 /// Bytes of all batches together, well below the largest request.
 const ALL_BYTES: usize = 8 << 20;
 /// An upper bound for the size of a record without its key and value.
-const RECORD_OVERHEAD: usize = 32;
+pub(crate) const RECORD_OVERHEAD: usize = 32;
 /// The same for a header.
 const HEADER_OVERHEAD: usize = 10;
 
@@ -32,6 +35,7 @@ pub struct Batches {
     bytes: usize,
     /// `None` unless the batches are idempotent.
     producer: Option<(ProducerId, ProducerEpoch)>,
+    is_transactional: bool,
     /// The next sequence of each partition.
     sequences: BTreeMap<i32, Sequence>,
 }
@@ -58,7 +62,18 @@ impl Batch {
 impl Batches {
     /// Batches are idempotent if they have a `producer`.
     pub fn new(codec: Codec, producer: Option<(ProducerId, ProducerEpoch)>) -> Batches {
-        Batches { codec, builders: BTreeMap::new(), bytes: 0, producer, sequences: BTreeMap::new() }
+        let (builders, sequences) = (BTreeMap::new(), BTreeMap::new());
+        Batches { codec, builders, bytes: 0, producer, is_transactional: false, sequences }
+    }
+
+    /// For the transaction that has this epoch.
+    pub(crate) fn transactional(producer: (ProducerId, ProducerEpoch)) -> Batches {
+        Batches { is_transactional: true, ..Batches::new(Codec::None, Some(producer)) }
+    }
+
+    /// Changes the codec of the batches that are begun from now on.
+    pub(crate) fn set_codec(&mut self, codec: Codec) {
+        self.codec = codec;
     }
 
     /// Whether a record of `len` bytes can be added before what there is is sent. A record that is
@@ -66,8 +81,8 @@ impl Batches {
     pub fn has_room(&self, partition: i32, len: usize) -> bool {
         let len = len + RECORD_OVERHEAD;
         let batch = self.builders.get(&partition).map_or(0, BatchBuilder::uncompressed_len);
-        (batch == 0 || batch + len <= BATCH_BYTES)
-            && (self.bytes == 0 || self.bytes + len <= ALL_BYTES)
+        let most = if self.is_transactional { TRANSACTIONAL_BATCH_BYTES } else { BATCH_BYTES };
+        (batch == 0 || batch + len <= most) && (self.bytes == 0 || self.bytes + len <= ALL_BYTES)
     }
 
     /// Appends a record to its partition's batch.
@@ -89,6 +104,9 @@ impl Batches {
                     let next = self.sequences.entry(partition).or_insert(Sequence(0));
                     builder = builder.producer(id, epoch, *next);
                     *next = next.plus(i32::try_from(records).map_err(|_| BatchTooLarge)?);
+                }
+                if self.is_transactional {
+                    builder = builder.transactional();
                 }
                 Ok(Batch { partition, records, bytes: builder.build()? })
             });

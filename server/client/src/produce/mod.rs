@@ -4,6 +4,7 @@ mod batches;
 mod partitioner;
 mod request;
 
+pub(crate) use batches::RECORD_OVERHEAD;
 pub use batches::{Batch, Batches, record_len};
 pub use partitioner::Partitioner;
 pub use request::Acks;

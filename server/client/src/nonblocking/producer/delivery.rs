@@ -1,9 +1,11 @@
 //! The records of one call on their way: which batch is next, and what a response means for it.
 
+mod transaction;
+
 use std::collections::BTreeMap;
 
 use corelog_base::id::Timestamp;
-use corelog_base::record::NewRecord;
+use corelog_base::record::{Codec, NewRecord};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::produce::PartitionProduceResponse;
 
@@ -28,6 +30,8 @@ pub(super) struct Round {
     /// Some records have got their result.
     pub(super) has_progress: bool,
     pub(super) must_retry: bool,
+    /// A batch is to be repeated for another cause than a transaction that is still ending.
+    pub(super) doubts_leaders: bool,
     /// A broker does not accept the sequences of this producer id.
     pub(super) needs_new_id: bool,
 }
@@ -38,8 +42,11 @@ struct Lane {
     /// Indexes of records, in order; those before `done` have their results.
     records: Vec<usize>,
     done: usize,
-    /// The most records in a batch. It halves when a batch is too large for the topic.
+    /// The most records in a batch. It halves when a batch is split, and doubles when one is
+    /// written, so that one large record does not slow down all behind it.
     most: usize,
+    /// The codec with which the first record has its second try, alone.
+    second_codec: Option<Codec>,
     /// The batch of the first records, which is repeated byte for byte.
     batch: Option<Batch>,
     /// Whether an attempt may have written that batch.
@@ -52,6 +59,10 @@ pub(super) struct Delivery<'a> {
     topic: &'a str,
     records: &'a [ProducerRecord],
     now: i64,
+    codec: Codec,
+    is_transactional: bool,
+    /// Why the transaction must not be committed.
+    failure: Option<Error>,
     lanes: BTreeMap<i32, Lane>,
     results: Vec<Option<Result<Produced, Error>>>,
     /// Whether the brokers certainly expect the producer's next sequences.
@@ -66,24 +77,43 @@ impl<'a> Delivery<'a> {
         partitioner: &Partitioner,
         now: i64,
     ) -> Delivery<'a> {
+        Delivery::choosing(topic, records, now, |one| partitioner.partition(one.key.as_deref()))
+    }
+
+    /// `choose` gives a partition to each record that names none.
+    fn choosing(
+        topic: &'a str,
+        records: &'a [ProducerRecord],
+        now: i64,
+        mut choose: impl FnMut(&ProducerRecord) -> i32,
+    ) -> Delivery<'a> {
         let mut lanes: BTreeMap<i32, Lane> = BTreeMap::new();
         for (index, record) in records.iter().enumerate() {
-            let chosen = || partitioner.partition(record.key.as_deref());
-            let lane = lanes.entry(record.partition.unwrap_or_else(chosen));
+            let lane = lanes.entry(record.partition.unwrap_or_else(|| choose(record)));
             lane.or_insert_with(Lane::new).records.push(index);
         }
-        let results = vec![None; records.len()];
-        Delivery { topic, records, now, lanes, results, is_certain: true }
+        Delivery {
+            topic,
+            records,
+            now,
+            codec: Codec::None,
+            is_transactional: false,
+            failure: None,
+            lanes,
+            results: vec![None; records.len()],
+            is_certain: true,
+        }
     }
 
     pub(super) fn is_done(&self) -> bool {
-        self.lanes.is_empty()
+        self.lanes.is_empty() || self.failure.is_some()
     }
 
     /// The batches to send, at most one of each partition: those to repeat, and new ones.
     pub(super) fn next_round(&mut self, batches: &mut Batches) -> Result<Vec<Batch>, Error> {
         let mut headers = Vec::new();
         for (partition, lane) in self.lanes.iter().filter(|(_, lane)| lane.batch.is_none()) {
+            batches.set_codec(lane.second_codec.unwrap_or(self.codec));
             for index in lane.records[lane.done..].iter().take(lane.most) {
                 let record = &self.records[*index];
                 headers.clear();
@@ -118,18 +148,31 @@ impl<'a> Delivery<'a> {
             let mut lane = self.lanes.remove(&partition).expect("only lanes have batches");
             let batch = lane.batch.take().expect("only batches have outcomes");
             let done = lane.done;
-            let is_idempotent = batch.is_idempotent();
             lane.is_in_doubt |= leaves_doubt(&outcome);
-            match step(&outcome, is_idempotent, lane.is_in_doubt, batch.records) {
+            let mut next = step(&outcome, batch.is_idempotent(), lane.is_in_doubt, batch.records);
+            if self.is_transactional {
+                next = self.step_in_transaction(next, &lane, &batch, &outcome);
+            }
+            match next {
                 Step::Written => self.written(&mut lane, &batch, &outcome),
                 Step::Repeat => {
-                    lane.error = Some(self.error(partition, &outcome));
-                    (lane.batch, round.must_retry) = (Some(batch), true);
+                    let error = self.error(partition, &outcome);
+                    round.doubts_leaders |= error.code() != Some(ErrorCode::ConcurrentTransactions);
+                    (lane.error, lane.batch, round.must_retry) = (Some(error), Some(batch), true);
                 }
                 Step::Split => {
                     batches.rewind(&batch);
                     lane.most = batch.records / 2;
                 }
+                Step::Recode(codec) => {
+                    batches.rewind(&batch);
+                    (lane.most, lane.second_codec) = (1, Some(codec));
+                }
+                Step::Sift => {
+                    batches.rewind(&batch);
+                    self.sift(&mut lane, &batch, &outcome);
+                }
+                Step::Fail => self.failure = Some(self.error(partition, &outcome)),
                 Step::Renew => {
                     lane.error = Some(self.error(partition, &outcome));
                     (round.needs_new_id, round.must_retry) = (true, true);
@@ -159,7 +202,6 @@ impl<'a> Delivery<'a> {
         stopped: Option<&Error>,
     ) -> (Vec<Result<Produced, Error>>, bool) {
         for mut lane in std::mem::take(&mut self.lanes).into_values() {
-            let late = || Error::Timeout("the time was up before the record was sent".to_owned());
             let error = stopped.cloned().or(lane.error.take()).unwrap_or_else(late);
             self.abandon(&mut lane, &error);
             self.is_certain = false;
@@ -170,6 +212,7 @@ impl<'a> Delivery<'a> {
 
     fn written(&mut self, lane: &mut Lane, batch: &Batch, outcome: &Outcome) {
         let Outcome::Answered(answer) = outcome else { unreachable!("only a response confirms") };
+        lane.most = lane.most.saturating_mul(2);
         let is_append_time = answer.log_append_time_ms >= 0;
         for (delta, index) in (0..).zip(lane.advance(batch.records)) {
             let own = self.records[*index].timestamp.unwrap_or(self.now);
@@ -232,13 +275,20 @@ impl<'a> Delivery<'a> {
 
 impl Lane {
     fn new() -> Lane {
-        let (batch, error) = (None, None);
-        Lane { records: Vec::new(), done: 0, most: usize::MAX, batch, is_in_doubt: false, error }
+        Lane {
+            records: Vec::new(),
+            done: 0,
+            most: usize::MAX,
+            second_codec: None,
+            batch: None,
+            is_in_doubt: false,
+            error: None,
+        }
     }
 
     /// The indexes of the next `count` records, which are to get their results.
     fn advance(&mut self, count: usize) -> &[usize] {
-        (self.is_in_doubt, self.error) = (false, None);
+        (self.is_in_doubt, self.error, self.second_codec) = (false, None, None);
         self.done += count;
         &self.records[self.done - count..self.done]
     }
@@ -252,6 +302,12 @@ enum Step {
     Repeat,
     /// Send its records in smaller batches.
     Split,
+    /// Send its only record with this codec.
+    Recode(Codec),
+    /// Fail the records that the response names, and send the others again.
+    Sift,
+    /// Fail the whole transaction.
+    Fail,
     /// Send its records under a new producer id.
     Renew,
     /// Fail its records, and go on with the next ones.
@@ -286,17 +342,22 @@ fn step(outcome: &Outcome, is_idempotent: bool, is_in_doubt: bool, records: usiz
 /// waits for its followers responds with NOT_LEADER_OR_FOLLOWER, too.
 fn leaves_doubt(outcome: &Outcome) -> bool {
     use ErrorCode::{
-        CorruptMessage, NotEnoughReplicas, UnknownServerError, UnknownTopicId,
-        UnknownTopicOrPartition,
+        ConcurrentTransactions, CorruptMessage, NotEnoughReplicas, UnknownServerError,
+        UnknownTopicId, UnknownTopicOrPartition,
     };
     match outcome {
         Outcome::NotSent(_) => false,
         Outcome::Lost(_) => true,
         Outcome::Answered(answer) => match answer.error_code {
-            CorruptMessage | NotEnoughReplicas | UnknownTopicId | UnknownTopicOrPartition => false,
+            ConcurrentTransactions | CorruptMessage | NotEnoughReplicas => false,
+            UnknownTopicId | UnknownTopicOrPartition => false,
             code => code.retriable() || code == UnknownServerError,
         },
     }
+}
+
+fn late() -> Error {
+    Error::Timeout("the time was up before the record was sent".to_owned())
 }
 
 fn disowns_producer(code: ErrorCode) -> bool {

@@ -5,6 +5,7 @@
 //! cancelled does not.
 
 mod delivery;
+mod transactional;
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use corelog_base::record::Codec;
 use corelog_security::clock::now_ms;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
+use corelog_wire::text::Str;
 use futures_util::future::join_all;
 use tokio::time::Instant;
 
@@ -31,6 +33,7 @@ use crate::failure::Failure;
 use crate::produce::{self, Acks, Batch, Batches, Partitioner};
 use crate::topic::Topic;
 use delivery::{Delivery, Outcome};
+pub use transactional::{Commit, Transactional};
 
 /// How long a missing topic may take to appear: brokers create it in the background, and say
 /// neither that they do nor that they do not.
@@ -55,7 +58,7 @@ impl Client {
         if records.is_empty() {
             return Ok(Vec::new());
         }
-        if records.iter().filter_map(|one| one.partition).any(|at| topic.partition(at).is_err()) {
+        if lacks_partition(&topic, &records) {
             self.forget(name);
             topic = self.writable(name, deadline).await?;
         }
@@ -91,7 +94,8 @@ impl Client {
                 state.topics.insert(topic.name.clone(), Batches::new(Codec::None, state.id));
             }
             let batches = state.topics.get_mut(&topic.name).expect("it was just inserted");
-            let outcomes = self.exchange(&topic, delivery.next_round(batches)?, deadline).await;
+            let next = delivery.next_round(batches)?;
+            let outcomes = self.exchange(&topic, None, next, deadline).await;
             let round = delivery.settle(outcomes, batches);
             if round.must_retry && !round.has_progress && !backoff.pause().await {
                 break;
@@ -114,6 +118,7 @@ impl Client {
     async fn exchange(
         &self,
         topic: &Topic,
+        transactional_id: Option<&Str>,
         batches: Vec<Batch>,
         deadline: Instant,
     ) -> Vec<(i32, Outcome)> {
@@ -127,9 +132,9 @@ impl Client {
                 Err(error) => outcomes.push((batch.partition, Outcome::NotSent(error))),
             }
         }
-        let mut sent = Vec::new();
+        let (mut sent, wait) = (Vec::new(), Wait::attempt(deadline));
         for (leader, batches) in leaders.into_values() {
-            sent.push(self.exchange_with(leader, topic, batches, Wait::attempt(deadline)));
+            sent.push(self.exchange_with(leader, topic, transactional_id, batches, wait));
         }
         outcomes.extend(join_all(sent).await.into_iter().flatten());
         outcomes
@@ -139,6 +144,7 @@ impl Client {
         &self,
         leader: Arc<Broker>,
         topic: &Topic,
+        transactional_id: Option<&Str>,
         batches: Vec<Batch>,
         wait: Wait,
     ) -> Vec<(i32, Outcome)> {
@@ -147,8 +153,9 @@ impl Client {
             Ok(lease) => lease,
             Err(error) => return for_all(&batches, &Outcome::NotSent(error)),
         };
-        let request =
+        let mut request =
             produce::request(topic, &Vec::from_iter(&batches), Acks::All, BROKER_TIMEOUT_MS);
+        request.transactional_id = transactional_id.cloned();
         let response = match lease.call(&request).await {
             Ok(response) => response,
             Err(error) => return for_all(&batches, &Outcome::Lost(error.into())),
@@ -200,6 +207,11 @@ impl Client {
         };
         Ok(ProducerState { id, topics: HashMap::new() })
     }
+}
+
+/// Whether a record names a partition that the topic did not have when it was looked up.
+fn lacks_partition(topic: &Topic, records: &[ProducerRecord]) -> bool {
+    records.iter().filter_map(|one| one.partition).any(|at| topic.partition(at).is_err())
 }
 
 fn for_all(batches: &[Batch], outcome: &Outcome) -> Vec<(i32, Outcome)> {

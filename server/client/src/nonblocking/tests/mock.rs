@@ -1,5 +1,7 @@
 //! A cluster of three brokers in memory, with the topic `t`, which fails as a script says.
 
+mod transactions;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -15,7 +17,7 @@ use corelog_wire::messages::api_versions::{ApiVersion, ApiVersionsResponse};
 use corelog_wire::messages::fetch::*;
 use corelog_wire::messages::find_coordinator::{Coordinator, FindCoordinatorResponse};
 use corelog_wire::messages::heartbeat::HeartbeatResponse;
-use corelog_wire::messages::init_producer_id::InitProducerIdResponse;
+use corelog_wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 use corelog_wire::messages::list_offsets::*;
 use corelog_wire::messages::metadata::*;
 use corelog_wire::messages::produce::*;
@@ -32,6 +34,7 @@ use crate::nonblocking::{
     BoxFuture, Broker, Caller, Client, Connection, Connector, Identity, Pool,
 };
 use crate::{ClientError, Options};
+use transactions::Transactions;
 
 pub(crate) const OPTIONS: Options = Options::new("test", Duration::from_secs(30));
 pub(crate) const TOPIC_ID: Uuid = Uuid([7; 16]);
@@ -64,6 +67,9 @@ pub(crate) struct State {
     pub(crate) requests: Vec<(usize, ApiKey)>,
     /// Aborting them closes the connections.
     pub(crate) servers: JoinSet<Option<()>>,
+    /// The id of `t` after it was created again.
+    pub(crate) new_topic_id: Option<Uuid>,
+    pub(crate) transactions: Transactions,
     producer_ids: i64,
 }
 
@@ -226,10 +232,14 @@ impl State {
             }
             ApiKey::Metadata => frame(header, &self.metadata(node, &body(header, reader))),
             ApiKey::InitProducerId => {
-                self.producer_ids += 1;
-                let producer_id = self.producer_ids;
-                let id = InitProducerIdResponse { producer_id, error_code, ..Default::default() };
-                frame(header, &id)
+                frame(header, &self.init(node, &body(header, reader), error_code))
+            }
+            ApiKey::TxnOffsetCommit => {
+                frame(header, &self.add_offset(node, &body(header, reader), error_code))
+            }
+            ApiKey::EndTxn => frame(header, &self.commit(node, &body(header, reader), error_code)),
+            ApiKey::OffsetFetch => {
+                frame(header, &self.offset(node, &body(header, reader), error_code))
             }
             ApiKey::Produce => {
                 let response = self.produce(node, body(header, reader), error_code);
@@ -253,9 +263,27 @@ impl State {
         (response, act)
     }
 
+    fn init(
+        &mut self,
+        node: i32,
+        request: &InitProducerIdRequest,
+        error_code: ErrorCode,
+    ) -> InitProducerIdResponse {
+        if request.transactional_id.is_some() {
+            return self.fence(node, error_code);
+        }
+        self.producer_ids += 1;
+        InitProducerIdResponse { producer_id: self.producer_ids, error_code, ..Default::default() }
+    }
+
+    fn topic_id(&self) -> Uuid {
+        self.new_topic_id.unwrap_or(TOPIC_ID)
+    }
+
     fn metadata(&self, node: i32, request: &MetadataRequest) -> MetadataResponse {
         let stale = self.stale.as_ref().filter(|_| node == 1);
         let mut response = metadata(stale.unwrap_or(&self.leaders));
+        response.topics[0].topic_id = self.topic_id();
         let name = request.topics.iter().flatten().next().and_then(|topic| topic.name.as_deref());
         if name.is_some_and(|name| name != "t") {
             response.topics[0].error_code = ErrorCode::UnknownTopicOrPartition;
@@ -279,8 +307,8 @@ impl State {
     fn append(&mut self, partition: i32, batch: &[u8]) -> Result<i64, ErrorCode> {
         let (new, end) = (BatchHeader::parse(batch).expect("a batch"), self.end(partition));
         let log = self.logs.entry(partition).or_default();
-        let mut own =
-            log.iter().map(|(old, _)| old).filter(|old| old.producer_id == new.producer_id);
+        let producer = |header: &BatchHeader| (header.producer_id, header.producer_epoch);
+        let mut own = log.iter().map(|(old, _)| old).filter(|old| producer(old) == producer(&new));
         match own.next_back().filter(|_| new.producer().is_some()) {
             Some(last) if last.base_sequence == new.base_sequence => return Ok(last.base_offset.0),
             last if new.producer().is_some()
@@ -299,8 +327,17 @@ impl State {
 
     fn produce(&mut self, node: i32, request: ProduceRequest, code: ErrorCode) -> ProduceResponse {
         let mut partition_responses = Vec::new();
+        let is_known = request.topic_data.iter().all(|topic| topic.topic_id == self.topic_id());
+        let code = if is_known { code } else { ErrorCode::UnknownTopicId };
         for data in request.topic_data.into_iter().flat_map(|topic| topic.partition_data) {
             let index = data.index;
+            if request.transactional_id.is_some()
+                && code == ErrorCode::None
+                && let Some(refusal) = self.transactions.refusal(&data)
+            {
+                partition_responses.push(refusal);
+                continue;
+            }
             let result = match (code, self.leads(node, index)) {
                 (ErrorCode::None, ErrorCode::None) => {
                     self.append(index, &data.records.expect("a batch"))

@@ -4,4 +4,5 @@ mod connection;
 pub(super) mod mock;
 mod pool;
 mod records;
+mod transactions;
 mod view;
