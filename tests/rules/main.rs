@@ -52,6 +52,7 @@ const BANNED: &[(&str, &[&str])] = &[
     ("engine/coordinator/src", IMPURE_WORDS),
     ("engine/remote/src", IMPURE_WORDS),
     ("engine/core/src", IMPURE_WORDS),
+    ("engine/schedule/src", IMPURE_WORDS),
     // What must hold must hold in release builds.
     ("engine", &["debug_assert", "debug_assert_eq", "debug_assert_ne"]),
     ("engine/drive/src", &["ErrorCode", "corelog_wire"]),
@@ -80,6 +81,7 @@ const CLOCKS: &[&str] = &[
     "server/client/src/stream.rs",
     "server/client/src/nonblocking/",
     "server/mirror/src/",
+    "server/scheduler/src/",
     "server/restore/src/run/context.rs",
     "server/services/listener/src/",
     "server/services/registry/src/",

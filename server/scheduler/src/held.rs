@@ -1,0 +1,98 @@
+//! A record on its way from a holding topic to the target, or back after a refusal.
+
+use bytes::Bytes;
+use corelog_base::record::Record;
+use corelog_client::nonblocking::ProducerRecord;
+use corelog_metadata::schedule::headers::{ATTEMPTS, DELIVER_AFTER, DELIVER_AT, ERROR, due};
+use corelog_schedule::Key;
+
+/// A refused record waits so long at first, and twice as long each time up to the longest pause.
+const FIRST_PAUSE_MS: i64 = 5_000;
+const LONGEST_PAUSE_MS: i64 = 300_000;
+
+/// Characters of the target's reason that a refused record carries.
+const REASON_CHARS: usize = 300;
+
+/// What the allocator adds to each allocation.
+const ALLOCATION: usize = 24;
+
+#[derive(Debug)]
+pub(crate) struct Held {
+    pub(crate) record: ProducerRecord,
+    /// How often the target has refused it.
+    pub(crate) attempts: u32,
+    pub(crate) was_compressed: bool,
+}
+
+/// A record without a readable time is due at its timestamp. Only one that is older than its
+/// topic's target can have an unreadable one.
+pub(crate) fn key(record: &Record<'_>) -> Key {
+    let due = due(record.timestamp, record.headers).ok().flatten().unwrap_or(record.timestamp);
+    Key { due_ms: due.0.max(0), offset: record.offset.0 }
+}
+
+impl Held {
+    /// Copies a record without the scheduler's headers, and says how much memory that takes.
+    pub(crate) fn new(source: &Record<'_>, was_compressed: bool) -> (Held, usize) {
+        // The nodes of a B-tree are half full if their keys came in order.
+        let mut bytes = 2 * size_of::<(Key, Held, usize)>();
+        let mut copy = |part: Option<&[u8]>| {
+            bytes += part.map_or(0, |part| part.len() + ALLOCATION);
+            part.map(Bytes::copy_from_slice)
+        };
+        let (key, value) = (copy(source.key), copy(source.value));
+        let (mut headers, mut attempts) = (Vec::new(), 0);
+        for (name, value) in source.headers {
+            let is = |own: &str| name.eq_ignore_ascii_case(own.as_bytes());
+            if is(ATTEMPTS) {
+                attempts = value.and_then(|it| str::from_utf8(it).ok()?.parse().ok()).unwrap_or(0);
+            } else if !is(DELIVER_AT) && !is(DELIVER_AFTER) && !is(ERROR) {
+                headers.push((String::from_utf8_lossy(name).into_owned(), copy(value)));
+            }
+        }
+        bytes += headers.capacity() * size_of::<(String, Option<Bytes>)>();
+        bytes += headers.iter().map(|(name, _)| name.len() + ALLOCATION).sum::<usize>();
+        let record = ProducerRecord { partition: None, timestamp: None, key, value, headers };
+        (Held { record, attempts, was_compressed }, bytes)
+    }
+}
+
+/// When a record is tried again that was refused now, and so many times before.
+pub(crate) fn retry_ms(attempts: u32, now_ms: i64) -> i64 {
+    now_ms + (FIRST_PAUSE_MS << attempts.min(16)).min(LONGEST_PAUSE_MS)
+}
+
+/// A refused record as it returns to its holding partition.
+pub(crate) fn again(
+    mut record: ProducerRecord,
+    partition: i32,
+    (attempts, reason): (u32, &str),
+    now_ms: i64,
+) -> ProducerRecord {
+    let own = [
+        (DELIVER_AT, retry_ms(attempts, now_ms).to_string()),
+        (ATTEMPTS, attempts.saturating_add(1).to_string()),
+        (ERROR, reason.chars().take(REASON_CHARS).collect()),
+    ];
+    record.headers.extend(own.map(|(name, value)| (name.to_owned(), Some(value.into()))));
+    ProducerRecord { partition: Some(partition), ..record }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refused_record_waits_longer_each_time() {
+        const NOW_MS: i64 = 1_800_000_000_000;
+        for (attempts, pause_ms) in [(0, 5_000), (1, 10_000), (5, 160_000), (u32::MAX, 300_000)] {
+            let record = ProducerRecord { value: Some("job".into()), ..Default::default() };
+            let record = again(record, 3, (attempts, &"é".repeat(400)), NOW_MS);
+            let text = |index: usize| record.headers[index].1.clone().unwrap();
+            assert_eq!(text(0), (NOW_MS + pause_ms).to_string());
+            assert_eq!(text(1), attempts.saturating_add(1).to_string());
+            assert_eq!(text(2), "é".repeat(300));
+            assert_eq!((record.partition, record.value), (Some(3), Some("job".into())));
+        }
+    }
+}
