@@ -15,6 +15,8 @@ from tests.cluster.ports import free_port
 from tests.cluster.processes import spawn
 
 ATTEMPTS = 120
+# The first words of the dashboard's rows that have data only if their feature is used.
+FEATURES = ("Mirrors", "Remote", "Scheduled")
 
 
 @functools.cache
@@ -103,7 +105,7 @@ class Prometheus:
             if panel["type"] == "row":
                 is_wanted = panel["title"].endswith("(controllers)") == of_controllers
                 word = panel["title"].split()[0]
-                is_wanted &= word == feature if feature else word not in ("Mirrors", "Remote")
+                is_wanted &= word == feature if feature else word not in FEATURES
             for target in panel.get("targets", []) if is_wanted else []:
                 self.await_data(target["expr"], meanwhile)
 

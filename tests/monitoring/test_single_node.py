@@ -13,7 +13,8 @@ pytestmark = pytest.mark.soak
 
 
 @pytest.mark.parametrize(
-    "subject", ["security", "mirror", "store", "queue", "slow", "autopilot", "quorum"])
+    "subject",
+    ["security", "mirror", "store", "queue", "scheduler", "slow", "autopilot", "quorum"])
 def test_alerts_fire_and_end(binary, tmp_path, subject):
     write_rules(binary, tmp_path)
     tests = shutil.copy(Path(__file__).with_name(f"{subject}_alerts.yml"), tmp_path)
@@ -28,9 +29,18 @@ def test_panels_have_data_and_failures_are_noticed(binary, tmp_path):
     with Prometheus(tmp_path, node, [node]) as prometheus:
         with node:
             prometheus.check_running_broker()
+            check_scheduler(prometheus)
             check_mirror(prometheus, single.corelog(binary, tmp_path / "source"))
             check_store(prometheus, store)
         prometheus.await_data('ALERTS{alertname="CorelogDown"}')
+
+
+def check_scheduler(prometheus):
+    prometheus.client("topic create later --config delivery.target.topic=events")
+    prometheus.client("produce later", given="one\n")
+    prometheus.await_data("corelog_scheduled_sent_records_total == 1")
+    prometheus.check_panels(of_controllers=False, feature="Scheduled")
+    prometheus.check_names()
 
 
 def check_mirror(prometheus, source):

@@ -242,8 +242,8 @@ impl Service for BrokerService {
     }
 
     fn published(&self) {
-        if let Some(mirrors) = self.monitor.mirrors().filter(|_| self.broker.shard.shard().0 == 0) {
-            mirrors.publish(self.broker.image());
+        if self.broker.shard.shard().0 == 0 {
+            self.monitor.publish(self.broker.image());
         }
     }
 

@@ -22,6 +22,7 @@ pub mod outbox;
 pub mod pace;
 pub mod prometheus;
 pub mod report;
+pub mod scheduler;
 pub mod services;
 pub mod shard;
 pub mod shares;

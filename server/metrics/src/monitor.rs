@@ -26,6 +26,7 @@ use corelog_drive::{Identity, Ready, Stop, Usage};
 use corelog_security::principal::Principal;
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
+use futures_util::future::join;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
@@ -35,6 +36,7 @@ use super::histogram::Histogram;
 use super::mirrors::{MirrorSurvey, Mirrors};
 use super::pace::Paces;
 use super::report::{Check, Problem};
+use super::scheduler::{SchedulerSurvey, Scheduling};
 use super::shares::GroupTotals;
 use super::telemetry::Telemetry;
 use super::traffic::Counts;
@@ -169,6 +171,7 @@ pub struct Monitor {
     is_controller_only: AtomicBool,
     finding_sources: Mutex<Vec<FindingSource>>,
     mirrors: OnceLock<Arc<dyn Mirrors>>,
+    scheduling: OnceLock<Arc<dyn Scheduling>>,
     certificates: Mutex<Arc<Certificates>>,
 }
 
@@ -190,6 +193,7 @@ impl Monitor {
             is_controller_only: AtomicBool::new(false),
             finding_sources: Mutex::default(),
             mirrors: OnceLock::new(),
+            scheduling: OnceLock::new(),
             certificates: Mutex::default(),
         })
     }
@@ -203,12 +207,36 @@ impl Monitor {
         self.mirrors.get()
     }
 
-    /// The figures and findings of this node's mirrors, from any executor.
-    pub async fn survey_mirrors(&self) -> MirrorSurvey {
-        match self.mirrors() {
-            Some(mirrors) => mirrors.clone().survey().await,
-            None => MirrorSurvey::default(),
+    /// Call it before the shards start.
+    pub fn set_scheduling(&self, scheduling: Arc<dyn Scheduling>) {
+        assert!(self.scheduling.set(scheduling).is_ok(), "a process has one scheduler");
+    }
+
+    /// Gives the newest metadata to the mirrors and the scheduler, and never blocks.
+    pub fn publish(&self, image: Arc<Image>) {
+        if let Some(mirrors) = self.mirrors() {
+            mirrors.publish(image.clone());
         }
+        if let Some(scheduling) = self.scheduling.get() {
+            scheduling.publish(image);
+        }
+    }
+
+    /// The figures and findings of this node's mirrors and scheduler, from any executor.
+    pub async fn survey_workers(&self) -> (MirrorSurvey, SchedulerSurvey) {
+        let mirrors = async {
+            match self.mirrors() {
+                Some(mirrors) => mirrors.clone().survey().await,
+                None => MirrorSurvey::default(),
+            }
+        };
+        let scheduler = async {
+            match self.scheduling.get() {
+                Some(scheduling) => scheduling.clone().survey().await,
+                None => SchedulerSurvey::default(),
+            }
+        };
+        join(mirrors, scheduler).await
     }
 
     /// Replaces the certificates that scrapes report.

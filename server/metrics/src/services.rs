@@ -8,6 +8,9 @@ pub static SERVICES: ChildState = ChildState::new();
 /// The process of the mirrors.
 pub static COPIER: ChildState = ChildState::new();
 
+/// The process of the scheduler.
+pub static SCHEDULER: ChildState = ChildState::new();
+
 pub struct ChildState {
     /// Whether the process serves.
     pub is_running: AtomicBool,

@@ -234,6 +234,14 @@ groups:
           summary: 'A queue on {{ $labels.instance }} has discarded {{ $labels.cause }} jobs'
           description: 'Its log names the share group, the offsets and the remedy.'
 
+      - alert: CorelogScheduledRecordsOverdue
+        expr: max by (job, topic) (corelog_scheduled_overdue_seconds) > 60
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Records of the holding topic {{ $labels.topic }} are {{ $value | humanizeDuration }} late'
+          description: '`corelog cluster status` has the cause and the remedy.'
+
       - alert: CorelogMirrorLags
         expr: max by (job, mirror) (corelog_mirror_lag_seconds) > 60
         for: 5m

@@ -400,6 +400,35 @@ pub(super) const ROWS: &[(&str, [Panel; 4])] = &[
         ],
     ),
     (
+        "Scheduled delivery",
+        [
+            Panel {
+                title: "Waiting records",
+                unit: "short",
+                legend: "{{topic}}",
+                query: "topk(10, corelog_scheduled_waiting_records{@})",
+            },
+            Panel {
+                title: "Longest wait of a due record",
+                unit: "s",
+                legend: "{{topic}}",
+                query: "topk(10, corelog_scheduled_overdue_seconds{@})",
+            },
+            Panel {
+                title: "Sent records",
+                unit: "cps",
+                legend: "{{topic}}",
+                query: "topk(10, rate(corelog_scheduled_sent_records_total{@}[]))",
+            },
+            Panel {
+                title: "Records that the target refuses",
+                unit: "cps",
+                legend: "{{topic}}",
+                query: "topk(10, rate(corelog_scheduled_refused_records_total{@}[]))",
+            },
+        ],
+    ),
+    (
         "Mirrors",
         [
             Panel {

@@ -184,7 +184,9 @@ async fn ask_shards(call: &Call, wants_findings: bool, wants_autopilot: bool) ->
     let mut found = monitor.shard_findings().await;
     let mut of_shards = std::mem::take(&mut found.findings);
     if wants_findings {
-        of_shards.merge(monitor.survey_mirrors().await.findings);
+        let (mirrors, scheduler) = monitor.survey_workers().await;
+        of_shards.merge(mirrors.findings);
+        of_shards.merge(scheduler.findings);
         of_shards.add_all(restore::finding(broker).into_iter());
         broker.creations.add_findings(broker.shard.instant(), &broker.image(), &mut of_shards);
         let image = broker.image();

@@ -24,6 +24,7 @@ use super::{counters, disk, health, replication, unattended};
 use crate::mirrors::MirrorSurvey;
 use crate::monitor::{Certificates, Monitor, PATIENCE, Question, Shards, Snapshot};
 use crate::report::{Check, Health, Problem, Status, Summary};
+use crate::scheduler::SchedulerSurvey;
 use crate::telemetry::Pushed;
 use crate::traffic::{ShardTraffic, Traffic};
 
@@ -52,6 +53,7 @@ pub struct Scrape {
     pub problems: Vec<Problem>,
     pub(crate) findings: Findings,
     pub(crate) mirrors: MirrorSurvey,
+    pub(crate) scheduler: SchedulerSurvey,
     pub summary: Summary,
     pub shards: Vec<Snapshot>,
     pub traffic: Traffic,
@@ -253,33 +255,35 @@ impl Collector {
             remote: logs.remote,
         };
         let idle = previous.idle_until(&traffic);
-        let pushed = self.monitor.telemetry.pushed(now.instant);
         let averages = Arc::new(previous.averages.until(&traffic, &logs.replication));
         previous.averages = averages.clone();
         previous.request_times.advance(traffic.seconds, snapshots.iter().map(|one| &one.totals));
-        let (findings, mirrors) = self.with_mirrors(self.findings().await).await;
+        let (findings, mirrors, scheduler) = self.with_workers(self.findings().await).await;
         Ok(Scrape {
             backend: shards.backend,
             findings,
             mirrors,
+            scheduler,
             averages,
             request_times: previous.request_times.clone(),
+            pushed: self.monitor.telemetry.pushed(now.instant),
             problems,
             summary,
             shards: snapshots,
             traffic,
             logs,
             lag,
-            pushed,
             idle,
         })
     }
 
-    async fn with_mirrors(&self, mut findings: Findings) -> (Findings, MirrorSurvey) {
-        let mut mirrors = self.monitor.survey_mirrors().await;
+    async fn with_workers(&self, mut all: Findings) -> (Findings, MirrorSurvey, SchedulerSurvey) {
+        let (mut mirrors, mut scheduler) = self.monitor.survey_workers().await;
         mirrors.truncate(self.max_series);
-        findings.merge(std::mem::take(&mut mirrors.findings));
-        (findings, mirrors)
+        scheduler.truncate(self.max_series);
+        all.merge(std::mem::take(&mut mirrors.findings));
+        all.merge(std::mem::take(&mut scheduler.findings));
+        (all, mirrors, scheduler)
     }
 
     /// Without those of shards or disks that do not respond.

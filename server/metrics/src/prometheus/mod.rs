@@ -1,4 +1,4 @@
-//! A scrape in Prometheus's text format. Five tables have the metrics, and
+//! A scrape in Prometheus's text format. Six tables have the metrics, and
 //! `docs/reference/metrics.md` lists what they have.
 
 mod clients;
@@ -10,6 +10,7 @@ mod family;
 mod kafka;
 mod own;
 mod remote;
+mod scheduled;
 mod series;
 #[cfg(test)]
 mod tests;
@@ -26,6 +27,7 @@ pub fn text(node: &NodeScrape, names: Names) -> String {
     let tables = [
         own::FAMILIES,
         remote::FAMILIES,
+        scheduled::FAMILIES,
         crossings::FAMILIES,
         kafka::FAMILIES,
         controller::FAMILIES,

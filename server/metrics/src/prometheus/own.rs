@@ -440,7 +440,7 @@ fn findings(scrape: &Scrape, out: &mut Samples<'_>) {
     }
 }
 
-fn omitted(Scrape { logs, lag, pushed, mirrors, .. }: &Scrape, out: &mut Samples<'_>) {
+fn omitted(Scrape { logs, lag, pushed, mirrors, scheduler, .. }: &Scrape, out: &mut Samples<'_>) {
     out.add(&[&"topics"], logs.topic_count.saturating_sub(logs.topics.len() as u64));
     let online = logs.replication.replicas.saturating_sub(logs.offline);
     out.add(&[&"partitions"], online.saturating_sub(logs.partitions.len() as u64));
@@ -449,6 +449,9 @@ fn omitted(Scrape { logs, lag, pushed, mirrors, .. }: &Scrape, out: &mut Samples
     out.add(&[&"group_partitions"], lag.omitted_partitions);
     if !mirrors.mirrors.is_empty() {
         out.add(&[&"mirrored_topics"], mirrors.omitted_topics);
+    }
+    if !scheduler.topics.is_empty() || scheduler.omitted_topics > 0 {
+        out.add(&[&"holding_topics"], scheduler.omitted_topics);
     }
     out.add(&[&"client_metrics"], pushed.iter().map(|one| one.omitted).sum::<usize>());
 }

@@ -12,6 +12,7 @@ use crate::collect::{
 use crate::mirrors::{MirrorFigures, MirroredLag};
 use crate::monitor::{LoginEvent, Snapshot};
 use crate::report::{Directory, GroupLag, RemoteLogs};
+use crate::scheduler::HoldingFigures;
 use crate::traffic::{Counts, ShardTraffic};
 
 impl Samples<'_> {
@@ -171,6 +172,16 @@ impl Samples<'_> {
     ) {
         for lag in &scrape.mirrors.topics {
             self.add_known(&[&lag.mirror, &lag.topic], value(lag));
+        }
+    }
+
+    pub(super) fn holding<T: Display>(
+        &mut self,
+        scrape: &Scrape,
+        value: fn(&HoldingFigures) -> Option<T>,
+    ) {
+        for figures in &scrape.scheduler.topics {
+            self.add_known(&[&figures.topic], value(figures));
         }
     }
 

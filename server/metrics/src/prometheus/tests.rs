@@ -3,7 +3,7 @@
 use std::{env, fs};
 
 use super::family::Family;
-use super::{controller, crossings, kafka, own, remote};
+use super::{controller, crossings, kafka, own, remote, scheduled};
 
 /// From here on the page is made of the tables.
 const FIRST_TITLE: &str = "## Corelog's names\n";
@@ -25,6 +25,7 @@ fn the_documentation_lists_every_metric() {
     let (own, kafka) = (table(own::FAMILIES), table(kafka::FAMILIES));
     let (remote, crossings) = (table(remote::FAMILIES), table(crossings::FAMILIES));
     let page = format!("{prose}{FIRST_TITLE}{own}\n## The object store\n{remote}");
+    let page = format!("{page}\n## Scheduled delivery\n{}", table(scheduled::FAMILIES));
     let page = format!("{page}\n## Between shards\n{crossings}");
     let page = format!("{page}\n## Kafka's names\n{kafka}");
     let page = format!("{page}\n## Only on controllers\n{}", table(controller::FAMILIES));

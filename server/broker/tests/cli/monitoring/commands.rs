@@ -91,12 +91,39 @@ fn metrics_with_mirror(source: &Watched) -> String {
     panic!("the mirror does not catch up:\n{}", copy.scrape().0);
 }
 
+/// The scheduler's process and series exist only once there is a holding topic.
+fn metrics_with_holding_topic() -> String {
+    let directory = Directory::new();
+    let watched = Watched::start(&directory, &[]);
+    watched.ask("topic create now");
+    let unused = watched.scrape();
+    unused.has(&[("corelog_scheduler_running", 0.0)]);
+    assert_eq!(unused.series("corelog_scheduled_overdue_seconds"), 0);
+    watched.ask("topic create later --partitions 1 --config delivery.target.topic=now");
+    watched.produce("later", 0, 0.0);
+    for _ in 0..3000 {
+        let scraped = watched.scrape();
+        if scraped.0.contains("corelog_scheduled_sent_records_total{topic=\"later\"} 2\n")
+            && scraped.0.contains("corelog_scheduled_waiting_records{topic=\"later\"} 0\n")
+        {
+            scraped.has(&[
+                ("corelog_scheduled_overdue_seconds{topic='later'}", 0.0),
+                ("corelog_scheduler_running", 1.0),
+            ]);
+            return scraped.0;
+        }
+        std::thread::sleep(std::time::Duration::from_millis(20));
+    }
+    panic!("the scheduler does not send:\n{}", watched.scrape().0);
+}
+
 #[test]
 fn dashboard_and_alerts_read_only_series_that_there_are() {
     let directory = Directory::new();
     let (watched, _) = used(&directory);
     let mut scraped = watched.scrape();
     scraped.0 += &metrics_with_mirror(&watched);
+    scraped.0 += &metrics_with_holding_topic();
     scraped.0 += &metrics_with_damage();
     scraped.0 += &metrics_with_store();
     scraped.0 += &metrics_with_certificates();
