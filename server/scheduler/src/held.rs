@@ -7,8 +7,9 @@ use corelog_metadata::schedule::headers::{ATTEMPTS, DELIVER_AFTER, DELIVER_AT, E
 use corelog_schedule::Key;
 
 /// A refused record waits so long at first, and twice as long each time up to the longest pause.
+/// Each attempt stores the record again, so a short one would fill the disk.
 const FIRST_PAUSE_MS: i64 = 5_000;
-const LONGEST_PAUSE_MS: i64 = 300_000;
+const LONGEST_PAUSE_MS: i64 = 3_600_000;
 
 /// Characters of the target's reason that a refused record carries.
 const REASON_CHARS: usize = 300;
@@ -85,7 +86,7 @@ mod tests {
     #[test]
     fn a_refused_record_waits_longer_each_time() {
         const NOW_MS: i64 = 1_800_000_000_000;
-        for (attempts, pause_ms) in [(0, 5_000), (1, 10_000), (5, 160_000), (u32::MAX, 300_000)] {
+        for (attempts, pause_ms) in [(0, 5_000), (1, 10_000), (5, 160_000), (99, 3_600_000)] {
             let record = ProducerRecord { value: Some("job".into()), ..Default::default() };
             let record = again(record, 3, (attempts, &"é".repeat(400)), NOW_MS);
             let text = |index: usize| record.headers[index].1.clone().unwrap();

@@ -32,8 +32,8 @@ const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(2);
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 /// The time between two deletions is the grace period, within these limits.
 const DELETION_INTERVALS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(300)];
-/// The most memory that the records of one transaction take.
-const TRANSACTION_BYTES: usize = 8 << 20;
+/// The memory that the records of one transaction may take: at least, and at most.
+const TRANSACTION_BYTES: [usize; 2] = [16 << 10, 8 << 20];
 const FETCH_BYTES: usize = 512 << 10;
 
 /// What a partition's scheduler is to do.
@@ -178,10 +178,12 @@ impl Run<'_> {
         let Partition { log, orders, status, budget } = self.partition;
         let (source, mut history) = (checkpoint.source, checkpoint.history);
         let (mut stored, mut next_checkpoint) = (None, Instant::now());
+        // Transactions begin small. Finding many refused records in a large one can take longer
+        // than it may, and would fail again after each start.
+        let [mut most_bytes, largest] = TRANSACTION_BYTES;
         loop {
             let (began, began_ms) = (Instant::now(), now_ms());
-            let most =
-                orders.target.as_ref().map_or(0, |_| TRANSACTION_BYTES.min(budget.get() / 4));
+            let most = orders.target.as_ref().map_or(0, |_| most_bytes.min(budget.get() / 4));
             let earliest = self.timetable.borrow().earliest();
             let taken = self.timetable.borrow_mut().take(began_ms, most);
             if !taken.is_empty() || began >= next_checkpoint {
@@ -199,6 +201,7 @@ impl Run<'_> {
                     status.borrow_mut().commit(refused, began_ms);
                     self.deletable.set(history.deletable());
                     stored = Some(checkpoint);
+                    most_bytes = largest.min(most_bytes * 2);
                     sleep_until(began + TRANSACTION_INTERVAL).await;
                     continue;
                 }

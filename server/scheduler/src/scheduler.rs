@@ -46,7 +46,7 @@ impl Scheduler {
     /// A scheduler without partitions, whose connections have the node's rights.
     #[must_use]
     pub fn new(local: Arc<dyn Connector>) -> Scheduler {
-        let client = Pool::new(local).client(Identity::Node);
+        let client = Pool::for_one_caller(local).client(Identity::Node);
         Scheduler { client, budget: Rc::default(), running: RefCell::default() }
     }
 
