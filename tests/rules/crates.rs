@@ -199,6 +199,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
             "corelog-registry",
             "corelog-rest",
             "corelog-restore",
+            "corelog-scheduler",
             "corelog-security",
             "corelog-store",
             "corelog-wire",

@@ -228,6 +228,9 @@ pub fn run(commit: Option<&'static str>) -> ExitCode {
     if std::env::args_os().nth(1).is_some_and(|word| word == corelog_daemon::MIRRORS_COMMAND) {
         return corelog_daemon::run_mirrors();
     }
+    if std::env::args_os().nth(1).is_some_and(|word| word == corelog_daemon::SCHEDULER_COMMAND) {
+        return corelog_daemon::run_scheduler();
+    }
     let line = consume::short_flag::resolve(std::env::args_os().collect());
     let (root, mut matches) = shortcut::parse(&line);
     if let Err(failure) = prepare(&root, &matches) {

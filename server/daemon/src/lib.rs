@@ -30,7 +30,9 @@ pub use preflight::{Preflight, Requirement, preflight, preflight_directory};
 pub use recover::{OldVoter, Recovery, VoterState};
 pub use refusal::{MISCONFIGURED, Refusal};
 pub use remedy::shell_word;
-pub use services::{MIRRORS_COMMAND, SERVICES_COMMAND, run_mirrors, run_services};
+pub use services::{
+    MIRRORS_COMMAND, SCHEDULER_COMMAND, SERVICES_COMMAND, run_mirrors, run_scheduler, run_services,
+};
 pub use start::start;
 
 mod control;

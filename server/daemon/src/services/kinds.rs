@@ -1,4 +1,4 @@
-//! The broker's two child processes.
+//! The broker's three child processes.
 
 use corelog_metrics::services::{self, ChildState};
 
@@ -7,6 +7,9 @@ pub const SERVICES_COMMAND: &str = "run-services";
 
 /// The same for the copier's process.
 pub const MIRRORS_COMMAND: &str = "run-mirrors";
+
+/// The same for the scheduler's process.
+pub const SCHEDULER_COMMAND: &str = "run-scheduler";
 
 pub(super) struct Kind {
     pub(super) command: &'static str,
@@ -37,4 +40,13 @@ pub(super) static COPIER: Kind = Kind {
     finding: "mirror",
     resumes_work: true,
     state: &services::COPIER,
+};
+
+pub(super) static SCHEDULER: Kind = Kind {
+    command: SCHEDULER_COMMAND,
+    title: "the process of the scheduler",
+    contents: "the scheduler",
+    finding: "scheduler",
+    resumes_work: true,
+    state: &services::SCHEDULER,
 };

@@ -11,6 +11,8 @@ use corelog_config::services::RegistrySettings;
 use corelog_core::metadata::changes::{self, Action, Field, Kind};
 use corelog_mirror::catalog::Change;
 use corelog_mirror::report;
+use corelog_scheduler::assignment::Holding;
+use corelog_scheduler::report::PartitionReport;
 use corelog_security::groups::Groups;
 use corelog_security::principal::Principal;
 use corelog_security::properties::Properties;
@@ -140,13 +142,25 @@ pub(super) enum ToChild {
     Live(Live),
     /// For the question with this number.
     Answer(u64, Answer),
-    Copier(ToCopier),
+    Worker(ToWorker),
 }
 
 #[derive(Serialize, Deserialize)]
-pub(super) enum ToCopier {
+pub(super) enum ToWorker {
+    /// For the copier: a step of its catalog.
     Change(Change),
+    /// For the copier: a query with its number.
     Query(u64, report::Query),
+    /// For the scheduler: all its work.
+    Assign(Vec<Holding>),
+    /// For the scheduler: the number of a query for its reports.
+    Report(u64),
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) enum Reply {
+    Copier(report::Answer),
+    Scheduler(Vec<PartitionReport>),
 }
 
 #[derive(Serialize, Deserialize)]
@@ -162,8 +176,8 @@ pub(super) enum ToBroker {
     RegistryFinding(Option<(bool, String, String)>),
     /// With one end of a socket pair. Without a caller the connection acts for the node.
     Connect(Option<CallerName>),
-    /// The copier's answer to the query with this number.
-    Reply(u64, report::Answer),
+    /// A worker's answer to the query with this number.
+    Reply(u64, Reply),
 }
 
 /// A service that asks for rights, or makes changes itself.

@@ -1,5 +1,5 @@
 //! Runs the schema registry, the REST proxy and the console in one child process, so that no schema
-//! and no request can end the broker, and the mirrors in another.
+//! and no request can end the broker, the mirrors in a second, and the scheduler in a third.
 //! `docs/design/services.md` describes the design.
 //!
 //! ```text
@@ -15,8 +15,10 @@ mod messages;
 mod mirrors;
 mod ports;
 mod restarts;
+mod scheduler;
 mod setup;
 mod supervisor;
+mod worker;
 
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
@@ -29,6 +31,7 @@ use corelog_http_listener::Stage;
 use corelog_kafka::{LocalListener, ServiceFactory};
 use corelog_metrics::monitor::Monitor;
 use corelog_mirror::catalog::Node;
+use corelog_scheduler::assignment::Assignment;
 use corelog_security::endpoint::NodeSecurity;
 use futures_util::future::{join, join_all};
 use tokio::runtime;
@@ -37,17 +40,20 @@ use tokio::sync::{oneshot, watch};
 use crate::refusal::Refusal;
 use crate::signals::BeforeStop;
 use answers::Answers;
-pub use child::{run as run_services, run_mirrors};
-pub use kinds::{MIRRORS_COMMAND, SERVICES_COMMAND};
+pub use child::{run as run_services, run_mirrors, run_scheduler};
+use kinds::{COPIER, Kind, SCHEDULER, SERVICES};
+pub use kinds::{MIRRORS_COMMAND, SCHEDULER_COMMAND, SERVICES_COMMAND};
 use mirrors::{CopierLink, Queries};
 use ports::Port;
+use scheduler::Surveyor;
 use setup::SetupSource;
 use supervisor::Supervisor;
+use worker::{Work, WorkerLink};
 
 /// The time between two looks at whether the child has finished.
 const FINISH_POLL: Duration = Duration::from_millis(2);
 
-/// The broker's side of both children. Dropping it ends them.
+/// The broker's side of all children. Dropping it ends them.
 #[derive(Default)]
 pub(crate) struct Services(Option<Running>);
 
@@ -82,20 +88,30 @@ impl Services {
         let console_url = console.map(|port| port.url.clone());
         let ((stage, stages), (alive, dropped)) =
             (watch::channel(Stage::Starting), oneshot::channel());
-        let supervise = |copier, ports: Vec<Port>| {
+        let supervise = |kind: &'static Kind, worker, ports: Vec<Port>| {
             let answers = Answers::new(config, &ports, monitor, local.clone());
             let source = SetupSource { config: config.clone(), security: security.clone(), ports };
-            Supervisor::new(copier, source, answers, monitor, stop.clone(), stages.clone())
+            Supervisor::new(kind, worker, source, answers, monitor, stop.clone(), stages.clone())
         };
         let node = Node { id: config.node_id, is_clustered: config.cluster.is_some() };
-        let copier = CopierLink::new(node);
-        let supervisors = [supervise(None, ports), supervise(Some(copier.clone()), Vec::new())];
+        let copier = CopierLink::of_copier(node);
+        let scheduler = WorkerLink::new(Assignment::new(config.clone()));
+        let workers = [
+            copier.clone() as Arc<WorkerLink<dyn Work>>,
+            scheduler.clone() as Arc<WorkerLink<dyn Work>>,
+        ];
+        let supervisors = [
+            supervise(&SERVICES, None, ports),
+            supervise(&COPIER, Some(workers[0].clone()), Vec::new()),
+            supervise(&SCHEDULER, Some(workers[1].clone()), Vec::new()),
+        ];
         let mut builder = runtime::Builder::new_current_thread();
         let thread =
             builder.enable_all().thread_name("corelog-logins").build().and_then(|runtime| {
-                monitor.set_mirrors(Queries::new(copier.clone(), runtime.handle().clone()));
+                monitor.set_mirrors(Queries::new(copier, runtime.handle().clone()));
+                monitor.set_scheduling(Surveyor::new(scheduler, runtime.handle().clone()));
                 let run = move || {
-                    runtime.block_on(run(supervisors, &copier, dropped));
+                    runtime.block_on(run(supervisors, &workers, dropped));
                     // A login may wait for an identity provider.
                     runtime.shutdown_background();
                 };
@@ -150,10 +166,15 @@ impl Services {
 }
 
 /// Ends when the sender of `dropped` is dropped: a stopping broker still reports its mirrors.
-async fn run(supervisors: [Supervisor; 2], copier: &CopierLink, dropped: oneshot::Receiver<()>) {
+async fn run(
+    supervisors: [Supervisor; 3],
+    workers: &[Arc<WorkerLink<dyn Work>>],
+    dropped: oneshot::Receiver<()>,
+) {
+    let following = join_all(workers.iter().map(|worker| worker.follow()));
     tokio::select! {
         _ = dropped => {}
-        _ = join(join_all(supervisors.map(Supervisor::run)), copier.follow()) => {}
+        _ = join(join_all(supervisors.map(Supervisor::run)), following) => {}
     }
 }
 

@@ -25,11 +25,11 @@ use tokio::time::{sleep, timeout};
 
 use super::answers::Answers;
 use super::channel::Channel;
-use super::kinds::{COPIER, Kind, SERVICES};
+use super::kinds::Kind;
 use super::messages::{Outbox, Setup, ToBroker, ToChild};
-use super::mirrors::CopierLink;
 use super::restarts::Restarts;
 use super::setup::{LiveState, SetupSource};
+use super::worker::{Work, WorkerLink};
 use crate::recent_lines;
 
 /// A child that is silent for so long is killed.
@@ -49,8 +49,8 @@ const LINE_BYTES: u64 = 4096;
 
 pub(super) struct Supervisor {
     kind: &'static Kind,
-    /// Present if the child is the copier, which has no ports.
-    copier: Option<Arc<CopierLink>>,
+    /// Present if the child is a worker, which has no ports.
+    worker: Option<Arc<WorkerLink<dyn Work>>>,
     source: SetupSource,
     answers: Arc<Answers>,
     restarts: Arc<Mutex<Restarts>>,
@@ -83,14 +83,14 @@ fn lock(restarts: &Mutex<Restarts>) -> MutexGuard<'_, Restarts> {
 
 impl Supervisor {
     pub(super) fn new(
-        copier: Option<Arc<CopierLink>>,
+        kind: &'static Kind,
+        worker: Option<Arc<WorkerLink<dyn Work>>>,
         source: SetupSource,
         answers: Arc<Answers>,
         monitor: &Monitor,
         stop: Stop,
         stage: watch::Receiver<Stage>,
     ) -> Supervisor {
-        let kind = if copier.is_some() { &COPIER } else { &SERVICES };
         let restarts = Arc::<Mutex<Restarts>>::default();
         let seen = restarts.clone();
         let (of_registry, reported) = watch::channel(None::<Finding>);
@@ -98,14 +98,14 @@ impl Supervisor {
             findings.add_all(lock(&seen).finding(kind, Instant::now()).into_iter());
             findings.add_all(reported.borrow().iter().cloned());
         }));
-        Supervisor { kind, copier, source, answers, restarts, of_registry, stop, stage }
+        Supervisor { kind, worker, source, answers, restarts, of_registry, stop, stage }
     }
 
     /// Ends after a stop.
     pub(super) async fn run(self) {
         self.supervise().await;
-        if let Some(copier) = &self.copier {
-            copier.retire();
+        if let Some(worker) = &self.worker {
+            worker.retire();
         }
     }
 
@@ -144,27 +144,28 @@ impl Supervisor {
         }
     }
 
-    /// The services run from their first connection on, and the copier while it has work.
+    /// The services run from their first connection on, and a worker while it has work.
     async fn await_demand(&self, is_first: bool) {
-        match &self.copier {
-            Some(copier) => {
-                if !copier.is_wanted() {
+        match &self.worker {
+            Some(worker) => {
+                if !worker.is_wanted() {
                     // Failed starts no longer matter.
                     lock(&self.restarts).started();
                 }
                 _ = self.stage.clone().wait_for(|stage| *stage == Stage::Serving).await;
-                copier.wanted().await;
+                worker.wanted().await;
             }
             None if is_first => self.await_connection().await,
             None => {}
         }
     }
 
-    /// Returns when the copier is no longer needed. It has nothing to save at a stop.
+    /// Returns when a worker is no longer needed. It has nothing to save at a stop.
     async fn attend(&self, outbox: &Outbox) {
-        let Some(copier) = &self.copier else { return pending().await };
+        let Some(worker) = &self.worker else { return pending().await };
+        let title = self.kind.title;
         tokio::select! {
-            () = copier.attend(outbox) => tracing::info!("{} has no work, and ends", COPIER.title),
+            () = worker.attend(outbox) => tracing::info!("{title} has no work, and ends"),
             () = self.stopping() => {}
         }
     }
@@ -206,8 +207,8 @@ impl Supervisor {
             failure = self.terminate(&process.0) => Some(failure),
         };
         let status = process.end();
-        if let Some(copier) = &self.copier {
-            copier.ended();
+        if let Some(worker) = &self.worker {
+            worker.ended();
         }
         let last_error = last_error.await.unwrap_or_default();
         Ok(failure.map(|failure| match (failure.kind(), last_error) {
@@ -303,7 +304,7 @@ impl Supervisor {
                     }));
                 }
                 ToBroker::Reply(number, answer) => {
-                    self.copier.as_ref().expect("only a copier is asked").answered(number, answer);
+                    self.worker.as_ref().expect("only a worker is asked").answered(number, answer);
                 }
                 ToBroker::Connect(caller) => {
                     if let Some(socket) = descriptors.pop() {

@@ -13,49 +13,33 @@ use corelog_core::mirror::{CLIENT_ID, GROUP};
 use corelog_mirror::catalog::{Catalog, has_work};
 use corelog_mirror::report::{Answer, Query};
 use corelog_mirror::threads::{self, Running};
-use corelog_security::tls::Reloadable;
 use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
 use futures_util::future::join_all;
 use tokio::sync::{Notify, mpsc};
-use tokio::task::{LocalSet, spawn_local};
+use tokio::task::spawn_local;
 use tokio::time::sleep;
 
-use super::connector::{self, NodeConnector};
+use super::beat;
 use super::link::Link;
-use super::process::{self, DataLimit};
-use super::{Failure, beat, decode, greet, receive_all, run_to_end, set_levels};
-use crate::logging;
-use crate::services::messages::{ToBroker, ToCopier};
-
-/// The stacks of checks, of the resolver and of the log.
-const OTHER_STACK_BYTES: usize = 64 << 20;
+use super::process::DataLimit;
+use super::worker::{self, Profile, Worker};
+use crate::services::messages::{Reply, ToBroker, ToWorker};
 
 /// The time between two requests for the coordinators' topic.
 const COORDINATOR_PAUSE: Duration = Duration::from_secs(1);
 
-/// Runs the mirrors for the broker that has started this process. The process keeps nothing that a
-/// stop would have to save.
+/// Runs the mirrors for the broker that has started this process.
 #[must_use]
 pub fn run() -> ExitCode {
-    corelog_drive::keep_freed_memory();
-    run_to_end(LocalSet::new().run_until(Box::pin(serve())))
+    let profile = Profile { name: c"corelog-mirror", client_id: CLIENT_ID, least_heap_bytes: 0 };
+    worker::run(profile, serve)
 }
 
-async fn serve() -> Result<(), Failure> {
-    let (channel, mut setup, _) = greet().await?;
-    let _flush = logging::start_in_child(setup.logs_json);
-    set_levels(&setup.live.levels);
-    corelog_mirror::credentials::restrict_urls(setup.allowed_urls.clone());
+async fn serve(Worker { setup, local, link, data_limit, messages }: Worker) -> io::Result<()> {
+    corelog_mirror::credentials::restrict_urls(setup.allowed_urls);
     corelog_mirror::batches::restrict_memory(setup.heap_bytes, setup.batch_bytes);
-    let data_limit = process::prepare(c"corelog-mirror", setup.heap_bytes, OTHER_STACK_BYTES)?;
-    let stores = decode(std::mem::take(&mut setup.live.stores)).next().flatten();
-    let to_brokers = connector::security(&setup.to_brokers, stores.as_ref())?;
-    let tls_users = vec![to_brokers.tls.clone().map(|tls| tls as Arc<dyn Reloadable>)];
-    let ((outbox, queue), (inbox, messages)) =
-        (mpsc::unbounded_channel(), mpsc::unbounded_channel());
-    let link = Link::new(outbox);
     let mirrors = Mirrors {
-        local: Arc::new(NodeConnector::new(&setup, CLIENT_ID, to_brokers, link.clone())),
+        local,
         link: link.clone(),
         data_limit,
         catalog: RefCell::new(Catalog::new(setup.node_id)),
@@ -68,10 +52,8 @@ async fn serve() -> Result<(), Failure> {
     };
     tokio::select! {
         biased;
-        _ = channel.send_all(queue) => Ok(()),
         () = beat(ping, &link) => Ok(()),
-        ended = receive_all(&channel, &link, &tls_users, |one| _ = inbox.send(one)) => ended,
-        ended = mirrors.follow(messages) => Ok(ended?),
+        ended = mirrors.follow(messages) => ended,
         () = mirrors.find_coordinator() => Ok(()),
     }
 }
@@ -87,20 +69,21 @@ struct Mirrors {
 
 impl Mirrors {
     /// A burst of changes makes one assignment. A query sees all changes before it.
-    async fn follow(&self, mut messages: mpsc::UnboundedReceiver<ToCopier>) -> io::Result<()> {
+    async fn follow(&self, mut messages: mpsc::UnboundedReceiver<ToWorker>) -> io::Result<()> {
         while let Some(message) = messages.recv().await {
             match message {
-                ToCopier::Change(change) => {
+                ToWorker::Change(change) => {
                     self.catalog.borrow_mut().apply(change);
                     self.changed.notify_one();
                     if messages.is_empty() {
                         self.assign().await?;
                     }
                 }
-                ToCopier::Query(number, query) => {
+                ToWorker::Query(number, query) => {
                     self.assign().await?;
                     self.answer(number, query);
                 }
+                ToWorker::Assign(_) | ToWorker::Report(_) => unreachable!("it is the scheduler's"),
             }
         }
         Ok(())
@@ -125,7 +108,7 @@ impl Mirrors {
     fn answer(&self, number: u64, query: Query) {
         let (link, catalog, running) =
             (self.link.clone(), self.catalog.borrow(), self.running.borrow());
-        let reply = move |answer| link.tell(ToBroker::Reply(number, answer), None);
+        let reply = move |answer| link.tell(ToBroker::Reply(number, Reply::Copier(answer)), None);
         match query {
             Query::Status(only) => {
                 let asked = running.iter().filter(|(name, _)| only.iter().all(|it| it == *name));

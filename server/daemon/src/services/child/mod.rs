@@ -9,6 +9,8 @@ mod process;
 mod registry;
 mod rights;
 mod routers;
+mod scheduler;
+mod worker;
 
 use std::error::Error;
 use std::io;
@@ -31,7 +33,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::channel::Channel;
-use super::messages::{EncodedStores, ListenerSetup, Setup, ToBroker, ToChild, ToCopier};
+use super::messages::{EncodedStores, ListenerSetup, Setup, ToBroker, ToChild, ToWorker};
 use crate::logging;
 use connector::NodeConnector;
 use dialer::NodeDialers;
@@ -39,6 +41,7 @@ use directory::Directory;
 use link::{BrokerLogins, Link};
 pub use mirrors::run as run_mirrors;
 use routers::{ConsoleParts, Routers};
+pub use scheduler::run as run_scheduler;
 
 /// The time between two signs of life.
 const HEARTBEAT: Duration = Duration::from_secs(2);
@@ -211,12 +214,12 @@ async fn receive_all(
     channel: &Channel,
     link: &Link,
     tls_users: &TlsUsers,
-    to_copier: impl Fn(ToCopier),
+    to_worker: impl Fn(ToWorker),
 ) -> Result<(), Failure> {
     while let Ok((message, _)) = channel.receive().await {
         match message {
             ToChild::Answer(number, answer) => link.answered(number, answer),
-            ToChild::Copier(message) => to_copier(message),
+            ToChild::Worker(message) => to_worker(message),
             ToChild::Live(live) => {
                 set_levels(&live.levels);
                 for (user, stores) in tls_users.iter().zip(decode(live.stores)) {

@@ -50,7 +50,7 @@ impl Queries {
             Query::Check(_) => self.order(query).await,
             Query::Released(_) => {
                 let answer = timeout(STATUS_TIME, self.link.ask_if_running(query)).await;
-                answer.ok().and_then(Result::ok).unwrap_or(Answer::NotSyncing)
+                answer.ok().flatten().unwrap_or(Answer::NotSyncing)
             }
         }
     }
@@ -80,7 +80,7 @@ impl Queries {
             return self.order(Query::Sync(round)).await;
         }
         let answer = self.link.ask_if_running(Query::Sync(round)).await;
-        answer.unwrap_or_else(|_| self.link.with_catalog(|catalog| catalog.without_round(&name)))
+        answer.unwrap_or_else(|| self.link.with_catalog(|catalog| catalog.without_round(&name)))
     }
 
     /// An order is not repeated after a restart, since the order may have ended the process.
