@@ -17,8 +17,8 @@ pub fn run() -> ExitCode {
     worker::run(Profile { name: c"corelog-sched", client_id: CLIENT_ID, least_heap_bytes }, serve)
 }
 
-async fn serve(Worker { setup, local, link, mut messages, .. }: Worker) -> io::Result<()> {
-    let scheduler = Scheduler::new(local, setup.node_id);
+async fn serve(Worker { local, link, mut messages, .. }: Worker) -> io::Result<()> {
+    let scheduler = Scheduler::new(local);
     let follow = async {
         while let Some(message) = messages.recv().await {
             match message {
