@@ -51,15 +51,14 @@ test("a holding topic names its target, and its form takes a time", async () => 
   await eventually(sent, ["near"]);
 });
 
-test.long("a target is set and removed only after a warning", async () => {
+test.long("a target is removed only after a warning", async () => {
   const [jobs, later] = [unique("jobs"), unique("later")];
   await create(jobs);
-  await create(later);
-  await cli(["produce", later], { input: "a\nb\n" });
-  const page = await open(`/topics?name=${later}&tab=configs&q=delivery`);
-  const edit = await openAction(page, `Edit ${TARGET}`, { Value: jobs });
-  await see(edit, "will send the records that it already has", "up to 2 records");
-  await submit(edit, { confirm: later });
-  await see(page, `Holding topic of ${jobs}`);
-  await see(await openAction(page, `Reset ${TARGET}`), "will not send its waiting records");
+  await create(later, `--config=${TARGET}=${jobs}`);
+  await cli(["produce", later, "--deliver-after=1h"], { input: "a\nb\n" });
+  const page = await open(`/topics?name=${later}&tab=configs`);
+  const reset = await openAction(page, `Reset ${TARGET}`);
+  await see(reset, "will not send its waiting records", "up to 2 records");
+  await submit(reset, { confirm: later });
+  assert.equal((await cli(["topic", "describe", later])).target, undefined);
 });

@@ -29,7 +29,6 @@ const DELETING = [
 ];
 const UNTIERING = "Turning tiering off deletes the records that are only in the object store.";
 const WARNING = "Records that the new setting does not keep are deleted.";
-const SENDING = "With a target, the topic sends the records that it already has to that topic.";
 const STOPPING = "Without a target, waiting records are not sent, and retention may delete them.";
 
 /**
@@ -68,7 +67,7 @@ function defaultOf({ default: value, default_source: source, unit }) {
  * @param {boolean} isHolding Retention spares the waiting records of a holding topic.
  */
 function warningOf({ name, value }, size, isHolding) {
-  if (name === TARGET) return isHolding ? STOPPING : SENDING;
+  if (name === TARGET) return STOPPING;
   if (name === "remote.storage.enable" && value?.toLowerCase() === "true") return UNTIERING;
   if (isHolding) return false;
   return DELETING.includes(name) && `${WARNING} The setting covers all records${size}.`;
