@@ -15,12 +15,12 @@ from tests.clients.services.test_takeover import has
 from tests.clients.suite.report import eventually, expect
 from tests.clients.suite.tools import TOOL_S
 
-QUESTION = "Type `delete`"
 DAY_MS = 86_400_000
 
 
-def on_terminal(node, line, answer=None, user="admin"):
+def on_terminal(node, line, answer=None, user="admin", verb="delete"):
     """The exit code and the screen. With an answer, the command must ask; without, it must not."""
+    question = f"Type `{verb}`"
     ours, theirs = pty.openpty()
     command, screen = node.command(*line.split(), user=user), ""
     with subprocess.Popen(command, stdin=theirs, stdout=theirs, stderr=theirs) as process:
@@ -28,13 +28,13 @@ def on_terminal(node, line, answer=None, user="admin"):
         # Linux ends a terminal's output with EIO.
         with contextlib.suppress(OSError):
             while select.select([ours], [], [], TOOL_S)[0]:
-                was_asked = QUESTION in screen
+                was_asked = question in screen
                 screen += os.read(ours, 4096).decode()
-                if QUESTION in screen and not was_asked:
+                if question in screen and not was_asked:
                     os.write(ours, f"{answer or ''}\n".encode())
             process.kill()
         os.close(ours)
-    expect(QUESTION in screen, answer is not None, f"a question in {screen}")
+    expect(question in screen, answer is not None, f"a question in {screen}")
     return process.returncode, screen
 
 
