@@ -98,7 +98,6 @@ pub(super) fn some_of(things: &[String]) -> String {
 
 fn may_lose_records(step: &Step) -> bool {
     step.changes_retention()
-        || step.changes_target()
         || matches!((&step.id, step.action), (Id::Topic(_), Action::Delete { .. }))
 }
 

@@ -2,7 +2,6 @@
 
 use corelog_config::keeping;
 use corelog_core::acl::{Acl, Operation, Permission, ResourceType};
-use corelog_core::schedule::TARGET;
 use corelog_wire::uuid::Uuid;
 
 use super::model::Id;
@@ -92,12 +91,6 @@ impl Step {
             (Id::Brokers, _) => names.any(keeping::is_default),
             _ => false,
         }
-    }
-
-    /// Whether it sets, changes or removes the target of an existing topic.
-    pub(super) fn changes_target(&self) -> bool {
-        matches!((&self.id, self.action), (Id::Topic(_), Action::Alter))
-            && self.changes.iter().any(|change| change.name == TARGET)
     }
 
     /// Whether it adds or removes an ACL with this permission for ALTER on the cluster.

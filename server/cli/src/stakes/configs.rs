@@ -3,7 +3,6 @@
 use corelog_client::blocking::{ConfigDetails, ResourceType};
 use corelog_config::keeping::{self, Keeping, Loss};
 use corelog_config::table;
-use corelog_core::schedule::TARGET;
 
 use super::backup::Backup;
 use super::count::Count;
@@ -39,7 +38,7 @@ pub(crate) fn of_change(
     let mut names = changes.set.iter().map(|setting| &setting.name).chain(&changes.unset);
     match resource.kind() {
         ResourceType::Topic
-            if names.clone().any(|name| keeping::decides(name) || name == TARGET) =>
+            if names.clone().any(|name| keeping::decides(name)) =>
         {
             of_topic(cluster, resource, changes)
         }
