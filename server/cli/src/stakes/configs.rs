@@ -37,9 +37,7 @@ pub(crate) fn of_change(
     cluster.alter_configs(resource, changes, true)?;
     let mut names = changes.set.iter().map(|setting| &setting.name).chain(&changes.unset);
     match resource.kind() {
-        ResourceType::Topic
-            if names.clone().any(|name| keeping::decides(name)) =>
-        {
+        ResourceType::Topic if names.clone().any(|name| keeping::decides(name)) => {
             of_topic(cluster, resource, changes)
         }
         ResourceType::Broker if names.any(|name| keeping::is_default(name)) => {
