@@ -3,6 +3,7 @@
 import enum
 import graphlib
 import itertools
+import math
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -12,6 +13,8 @@ from typing import NamedTuple
 Numbered = tuple[int, int]
 
 ALARMS = re.compile(r"ERROR|panicked|below its high watermark")
+# A shard reads its clock once for all the requests of a turn.
+TURN_S = 0.1
 
 # The anomalies that Jepsen has found in Kafka, Redpanda, Bufstream and NATS.
 DUPLICATES = "duplicates"
@@ -39,6 +42,10 @@ LOST_SCHEMAS = "lost schemas"
 # Two of share groups.
 REDELIVERED = "finished records delivered again"
 SKIPPED = "skipped records"
+# Three of back-off and scheduled delivery.
+SHORT_PAUSES = "pauses cut short"
+EARLY = "early records"
+ALTERED = "altered records"
 # One of `corelog cluster status`.
 UNEXPLAINED = "failures that status does not explain"
 
@@ -66,6 +73,63 @@ class Delivery(NamedTuple):
     offset: int
     number: int
     since: float  # it was acquired after this time
+    until: float  # and before this one
+    attempt: int  # its delivery count
+
+
+class Release(NamedTuple):
+    sent: float  # after this time
+    confirmed: float  # before this one
+
+
+class Backoff(NamedTuple):
+    """A share group's configs."""
+
+    first_ms: int
+    max_ms: int
+
+    def pause_s(self, attempt: int) -> float:
+        """After the delivery with that count. Jitter only adds to it."""
+        return min(self.first_ms << (attempt - 1), self.max_ms) / 1000
+
+
+class Content(NamedTuple):
+    """What the target must have of a scheduled record, beside its number as the key."""
+
+    partition: int
+    value: bytes | None
+    headers: tuple[tuple[str, bytes | None], ...]
+
+
+class Promise(NamedTuple):
+    """A record for a holding topic. Its times, and those below, are milliseconds since 1970."""
+
+    written: int  # after this true time
+    due: int
+    content: Content
+    # False until its transaction is asked to commit, and None while the result is unknown.
+    is_acknowledged: bool | None
+
+
+class Arrival(NamedTuple):
+    """A record that a client has read from the target. A worker tells only the first fields."""
+
+    number: int
+    place: tuple[int, int]  # partition and offset
+    read: float  # before this true time
+    stamp: int | None = None  # when it was sent, by the scheduler's clock
+    content: Content | None = None
+
+
+class Jump(NamedTuple):
+    """A node's clock was ahead, or behind if `ms` is negative.
+
+    Each of its two steps lies between two true times, which are infinite until they have come.
+    """
+
+    ms: int
+    set_wrong: tuple[float, float]
+    set_right: tuple[float, float] = (math.inf, math.inf)
 
 
 class Verdict(NamedTuple):
@@ -331,6 +395,76 @@ def check_finished(name: str, written: Sequence[Sequence[Numbered]],
         missing = [number for _, number in records if (index, number) not in finished]
         expect(not missing, SKIPPED,
                f"{len(missing)} records of {name}-{index}, first the numbers {missing[:10]}")
+
+
+def check_pauses(name: str, backoff: Backoff, deliveries: Sequence[Delivery],
+                 releases: Mapping[Delivery, Release]) -> int:
+    """No released record comes again before its pause is over. Returns how many it could judge.
+
+    A new leader starts a pause again, which only prolongs it. But a pause may begin before the
+    release, with the end of a lock or a session. So a release counts only if it was confirmed
+    before such a pause could have ended and returned the record to the same worker.
+    """
+    starts: dict[tuple[int, int, int], float] = {}
+    for one in deliveries:
+        release, key = releases.get(one), (one.partition, one.offset, one.attempt)
+        start = -math.inf
+        if release and release.confirmed - one.since < backoff.pause_s(one.attempt):
+            start = release.sent
+        # A new leader may repeat a count.
+        starts[key] = min(start, starts.get(key, start))
+    judged = 0
+    for one in deliveries:
+        start = starts.get((one.partition, one.offset, one.attempt - 1), -math.inf)
+        if start > -math.inf:
+            judged, pause = judged + 1, backoff.pause_s(one.attempt - 1)
+            expect(one.until - start >= pause - TURN_S, SHORT_PAUSES, (
+                f"{one.worker} got delivery {one.attempt} of offset {one.offset} of "
+                f"{name}-{one.partition} at most {one.until - start:.3f} s after the release, "
+                f"not {pause} s"))
+    return judged
+
+
+def check_arrivals(name: str, promises: Mapping[int, Promise], arrivals: Iterable[Arrival],
+                   jumps: Sequence[Jump]) -> None:
+    """Each record that has arrived was written and not aborted, and is single, whole and due."""
+    places: dict[int, tuple[int, int]] = {}
+    for one in arrivals:
+        record = f"{name} has record {one.number} at offset {one.place[1]} of {one.place[0]}"
+        expect(one.number in promises, ALTERED, f"{record}, which nobody has written")
+        promise, first = promises[one.number], places.setdefault(one.number, one.place)
+        expect(promise.is_acknowledged is not False, ABORTED_READS, f"{record}, which was aborted")
+        expect(first == one.place, DUPLICATES, f"{record}, and at offset {first[1]} of {first[0]}")
+        if one.content not in (None, promise.content):
+            raise Anomaly(ALTERED, f"{record} as {one.content}, not as {promise.content}")
+        check_due(record, promise, one, jumps)
+
+
+def check_due(record: str, promise: Promise, arrival: Arrival, jumps: Sequence[Jump]) -> None:
+    """Between its writing and its arrival, some node's clock has shown the record's time.
+
+    Its timestamp tells that of the sender's own clock, unless a clock was put back meanwhile.
+    """
+    met = [one for one in jumps
+           if one.set_wrong[0] <= arrival.read and promise.written <= one.set_right[1]]
+    latest = max([arrival.read, *(min(arrival.read, one.set_right[1]) + one.ms for one in met)])
+    expect(promise.due <= latest, EARLY,
+           f"{record}, read {promise.due - latest:.0f} ms before any clock showed its time")
+    steps_back = [one.set_right if one.ms > 0 else one.set_wrong for one in met]
+    is_put_back = any(
+        first <= arrival.read and promise.written <= last for first, last in steps_back)
+    if arrival.stamp is not None and not is_put_back:
+        expect(promise.due <= arrival.stamp, EARLY,
+               f"{record}, sent {promise.due - arrival.stamp} ms before its time")
+
+
+def check_kept(name: str, promises: Mapping[int, Promise], arrivals: Iterable[Arrival]) -> None:
+    """Each acknowledged record has arrived."""
+    arrived = {one.number for one in arrivals}
+    missing = sorted(number for number, one in promises.items()
+                     if one.is_acknowledged and number not in arrived)
+    expect(not missing, LOST_MESSAGES,
+           f"{name} lacks {len(missing)} scheduled records, first the numbers {missing[:10]}")
 
 
 def check_log(name: str, text: str, expected: Sequence[str]) -> None:

@@ -14,10 +14,12 @@ from typing import Any
 from confluent_kafka import Consumer, KafkaException, Message, Producer
 
 from tests.clients.python.protocol import KafkaFailure
+from tests.clients.suite.peer import Peer
 
-from . import checks
+from . import CACHE, CLIENTS, checks
 from .admin import Overdue, require, until
 from .launch import Cluster
+from .nodes import java
 from .security import CLIENT
 
 LEDGER = "ledger"
@@ -50,6 +52,17 @@ def client_settings(cluster: Cluster, name: str) -> dict[str, Any]:
         "bootstrap.servers": cluster.bootstrap, "client.id": name, "logger": logger,
         "socket.timeout.ms": 5000, "socket.connection.setup.timeout.ms": 3000,
         "reconnect.backoff.max.ms": 1000, "topic.metadata.refresh.interval.ms": 2000}
+
+
+def adapter(cluster: Cluster, name: str, kind: str, bootstrap: str) -> Peer:
+    """A client of tests/clients in a process of its own. franz-go needs `install("go")`."""
+    jvm = java("128m", "warn", cluster.kafka)
+    if cluster.security:
+        jvm.append(f"-Dclient.properties={cluster.security.properties(CLIENT)}")
+    command = {"java": [*jvm, "ClientAdapter", "consumer"],
+               "franz-go": [str(CACHE / "go-clients"), "franz-go"],
+               "librdkafka": [sys.executable, str(CLIENTS / "python/librdkafka.py")]}[kind]
+    return Peer(name, [*command, bootstrap], cluster.directory / f"{name}.log", None)
 
 
 def coordinated_by(broker: int, prefix: str) -> str:

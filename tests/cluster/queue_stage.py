@@ -22,13 +22,16 @@ class QueueStage(Stage):
     def open(self) -> None:
         super().open()
         assert self.running is not None
-        kinds = ["librdkafka", "librdkafka"] + ["java"] * self.options.is_long
-        # A Java leader gives a dead letter up after a few attempts.
-        self.queue = Queue(self.admin, kinds=kinds, has_letters=not self.cluster.admits_java)
+        self.queue = self.new_queue()
         self.running.callback(self.queue.close)
         self.queue.start()
         self.queue.await_progress()
         self.admin.settle()
+
+    def new_queue(self) -> Queue:
+        kinds = ["librdkafka", "librdkafka"] + ["java"] * self.options.is_long
+        # A Java leader gives a dead letter up after a few attempts.
+        return Queue(self.admin, kinds=kinds, has_letters=not self.cluster.admits_java)
 
     def check(self) -> None:
         super().check()

@@ -3,19 +3,16 @@
 import base64
 import collections
 import itertools
-import sys
+import threading
 import time
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, Protocol
 
-from tests.clients.suite.peer import Peer
-
-from . import CLIENTS, checks, replicas
+from . import checks, replicas
 from .admin import PATIENCE_S, Admin, ask, partitions, require, until
-from .checks import Delivery
-from .client import LEDGER_REPLICAS, REJOIN_S, SPREAD_REPLICAS, Client
-from .nodes import Node, java
-from .security import CLIENT
+from .checks import Backoff, Delivery, Numbered, Release
+from .client import LEDGER_REPLICAS, REJOIN_S, SPREAD_REPLICAS, Client, adapter
+from .nodes import Node
 from .workload import Ledger
 
 GROUP_RESOURCE, SHARE_KEY = 32, 2
@@ -23,13 +20,28 @@ GROUP_RESOURCE, SHARE_KEY = 32, 2
 GROUP_CONFIGS = {"share.auto.offset.reset": "earliest", "share.delivery.count.limit": "10",
                  "share.record.lock.duration.ms": "15000"}
 RELEASE_EVERY, REJECT_EVERY, REJECTED = 7, 50, 10
+# With a back-off, such a record is released so often.
+RELEASES = 3
 POLL_MS = 200
 # A client may return a record two polls after the one that has fetched it.
 BUFFERED_POLLS = 2
 
 
-def judge(number: int, count: int) -> str:
-    if number % RELEASE_EVERY == 3 and count == 1:
+class Source(Protocol):
+    """A client that knows which records a queue has."""
+
+    acknowledged: list[list[Numbered]]
+    over: threading.Event
+
+    def start(self) -> None: ...
+    def is_alive(self) -> bool: ...
+    def check_health(self) -> None: ...
+    def await_progress(self) -> None: ...
+    def finish(self) -> None: ...
+
+
+def judge(number: int, count: int, releases: int) -> str:
+    if number % RELEASE_EVERY == 3 and count <= releases:
         return "release"
     return "reject" if number % REJECT_EVERY == REJECTED else "accept"
 
@@ -46,15 +58,7 @@ class Worker(Client):
         self.queue, self.is_open, self.is_paused, self.is_doomed = queue, False, False, False
         self.polls: collections.deque[float] = collections.deque(maxlen=BUFFERED_POLLS + 1)
         self.settings |= queue.settings
-        if kind == "java":
-            command = java("128m", "warn", cluster.kafka)
-            if cluster.security:
-                command.append(f"-Dclient.properties={cluster.security.properties(CLIENT)}")
-            command += ["ClientAdapter", "consumer"]
-        else:
-            command = [sys.executable, str(CLIENTS / "python/librdkafka.py")]
-        self.adapter = Peer(name, [*command, self.settings["bootstrap.servers"]],
-                            cluster.directory / f"{name}.log", None)
+        self.adapter = adapter(cluster, name, kind, self.settings["bootstrap.servers"])
 
     def step(self) -> None:
         if self.is_paused:
@@ -69,9 +73,12 @@ class Worker(Client):
         polled = self.adapter.call("share_poll", id=self.name, ms=POLL_MS)
         if not polled:
             return
-        types = [judge(int(key), count) for _, _, count, key in polled]
-        held = [Delivery(self.name, index, offset, int(key), self.polls[0])
-                for index, offset, _, key in polled]
+        got, releases = time.monotonic(), RELEASES if self.queue.backoff else 1
+        held = [Delivery(self.name, index, offset, int(key), self.polls[0], got, count)
+                for index, offset, count, key in polled]
+        types = [judge(one.number, one.attempt, releases) for one in held]
+        if self.queue.may_deliver_stale:
+            self.queue.stale.update(held)
         self.queue.deliveries += held
         if self.is_doomed:
             self.recover()
@@ -80,6 +87,10 @@ class Worker(Client):
         finishing = [one for one, it in zip(held, types, strict=True) if it != "release"]
         self.queue.finished.update((one.partition, one.number) for one in finishing)
         confirmed = self.adapter.call("share_acknowledge", id=self.name, types=types)
+        release = Release(got, time.monotonic())
+        self.queue.releases.update(
+            (one, release) for one, it in zip(held, types, strict=True)
+            if it == "release" and one.partition in confirmed)
         for one in finishing:
             if one.partition in confirmed:
                 self.queue.confirmed.setdefault((one.partition, one.offset), time.monotonic())
@@ -113,14 +124,22 @@ class Queue:
     `settings` go to the librdkafka workers. `writer` replaces the ledger that writes to the
     topic, and `configs` are the topic's. With `has_letters` there is a dead-letter topic, of which
     the queue's leader leads only one partition.
+
+    A deposed leader, Kafka's too, delivers records that its successor has finished until it learns
+    of that. While `may_deliver_stale` this is no anomaly.
     """
 
     def __init__(self, admin: Admin, name: str = "queue",
                  kinds: Sequence[str] = ("librdkafka",) * 2,
-                 settings: dict[str, Any] | None = None, writer: Ledger | None = None,
-                 has_letters: bool = False, **configs: object) -> None:
+                 settings: dict[str, Any] | None = None, writer: Source | None = None,
+                 has_letters: bool = False, backoff: Backoff | None = None,
+                 **configs: object) -> None:
         self.admin, self.name, self.settings = admin, name, settings or {}
+        self.backoff, self.may_deliver_stale = backoff, False
         self.deliveries: list[Delivery] = []
+        self.stale: set[Delivery] = set()
+        # The confirmed ones.
+        self.releases: dict[Delivery, Release] = {}
         # By number, the records that a worker has tried to accept or reject.
         self.finished: set[tuple[int, int]] = set()
         # By offset, when that was first confirmed.
@@ -135,6 +154,10 @@ class Queue:
             self.group_configs = GROUP_CONFIGS | {
                 "errors.deadletterqueue.topic.name": self.letters,
                 "errors.deadletterqueue.copy.record.enable": "true"}
+        if backoff:
+            self.group_configs = self.group_configs | {
+                "share.delivery.backoff.ms": str(backoff.first_ms),
+                "share.delivery.backoff.max.ms": str(backoff.max_ms)}
         until(self.configure_group)
         self.writer = writer or Ledger(admin.cluster, name, len(LEDGER_REPLICAS))
         self.workers = [Worker(self, f"{name}-{kind}-{number}", kind)
@@ -189,7 +212,8 @@ class Queue:
         def attempt() -> None:
             for client in (self.writer, *self.workers):
                 client.check_health()
-            checks.check_redeliveries(self.name, list(self.deliveries), dict(self.confirmed))
+            fresh = [one for one in list(self.deliveries) if one not in self.stale]
+            checks.check_redeliveries(self.name, fresh, dict(self.confirmed))
             try:
                 checks.check_finished(self.name, written, set(self.finished))
             except checks.Anomaly as anomaly:
@@ -205,6 +229,12 @@ class Queue:
             numbers = dict(written[index])
             delivered = [(one.offset, one.number) for one in deliveries if one.offset in numbers]
             checks.check_present(f"{self.name}-{index}", written[index], delivered, "delivered")
+
+    def check_pauses(self) -> int:
+        """Returns how many pauses it could judge."""
+        assert self.backoff
+        return checks.check_pauses(
+            self.name, self.backoff, list(self.deliveries), dict(self.releases))
 
     def check_letters(self) -> None:
         """Waits until each record whose rejection is confirmed by now has a dead letter."""

@@ -11,14 +11,21 @@ import pytest
 from . import checks
 from .checks import (
     Anomaly,
+    Arrival,
+    Backoff,
     Batch,
+    Content,
     Delivery,
     Fate,
+    Jump,
+    Promise,
+    Release,
     Replica,
     Transaction,
     Verdict,
     Version,
     check_acknowledged,
+    check_arrivals,
     check_claims,
     check_copy,
     check_delivered,
@@ -27,8 +34,10 @@ from .checks import (
     check_explained,
     check_finished,
     check_ids,
+    check_kept,
     check_log,
     check_offset,
+    check_pauses,
     check_present,
     check_progress,
     check_redeliveries,
@@ -41,7 +50,10 @@ from .checks import (
 
 PRODUCER = 7
 VERSION = Version("s", 1, 1, "a")
-DELIVERY = Delivery("w", 0, 5, 5, since=2.0)
+DELIVERY = Delivery("w", 0, 5, 5, since=2.0, until=2.0, attempt=1)
+CONTENT = Content(0, b"v", (("h", b"1"), ("h", None)))
+PROMISE = Promise(written=100, due=500, content=CONTENT, is_acknowledged=True)
+ARRIVAL = Arrival(1, (0, 7), read=510, stamp=500, content=CONTENT)
 
 
 def log(*entries: int | str, aborted: tuple[int, ...] = ()) -> Replica:
@@ -107,6 +119,30 @@ def explained(*kinds: str, exit_code: int = 10, cause: str | None = "disk_full")
     check_explained("c", 0, 30, verdicts, frozenset([cause]) if cause else None)
 
 
+def paused(*got: tuple[int, float], judged: int = 1, confirmed_s: float | None = 0.1) -> None:
+    """A worker gets a record with these counts at these times, and releases it at once."""
+    deliveries = [DELIVERY._replace(since=at, until=at, attempt=count) for count, at in got]
+    releases = {} if confirmed_s is None else {
+        one: Release(one.until, one.until + confirmed_s) for one in deliveries}
+    assert check_pauses("q", Backoff(1000, 3000), deliveries, releases) == judged
+
+
+def scheduled(*arrivals: Arrival, is_acknowledged: bool | None = True) -> None:
+    promises = {1: PROMISE._replace(is_acknowledged=is_acknowledged)}
+    check_arrivals("t", promises, arrivals, [])
+    check_kept("t", promises, arrivals)
+
+
+def changed(**fields: object) -> None:
+    scheduled(ARRIVAL._replace(content=CONTENT._replace(**fields)))
+
+
+def jumped(ms: int, began: float, ended: float = math.inf, *, read: int, stamp: int) -> None:
+    """A record that is written at 100 and due at 500 arrives in spite of a jump."""
+    check_arrivals("t", {1: PROMISE}, [ARRIVAL._replace(read=read, stamp=stamp)],
+                   [Jump(ms, (began, began + 1), (ended - 1, ended))])
+
+
 # The name, the check, and the start of its message or None if it must pass.
 CASES: list[tuple[str, Callable[[], None], str | None]] = [
     ("whole-ledger", lambda: ledger(0, 1, 2, 3), None),
@@ -169,6 +205,40 @@ CASES: list[tuple[str, Callable[[], None], str | None]] = [
     ("redelivered", lambda: check_redeliveries("q", [DELIVERY], {(0, 5): 1.0}), checks.REDELIVERED),
     ("finished", lambda: check_finished("q", [[(5, 0), (-1, 1)]], {(0, 0), (0, 1)}), None),
     ("missed", lambda: check_finished("q", [[(4, 0), (5, 1)]], {(0, 1), (1, 0)}), checks.SKIPPED),
+    ("whole-pauses", lambda: paused((1, 0), (2, 1), (3, 3), (4, 6), judged=3), None),
+    ("short-pause", lambda: paused((1, 0), (2, 0.8)), checks.SHORT_PAUSES),
+    ("same-pause", lambda: paused((1, 0), (2, 1), (3, 2)), checks.SHORT_PAUSES),
+    ("short-maximum", lambda: paused((3, 0), (4, 2.8)), checks.SHORT_PAUSES),
+    ("repeated-count", lambda: paused((1, 0), (1, 0.5), (2, 1)), None),
+    ("failed-release", lambda: paused((1, 0), (2, 0.5), judged=0, confirmed_s=None), None),
+    ("slow-release", lambda: paused((1, 0), (2, 0.5), judged=0, confirmed_s=1), None),
+    ("on-time", lambda: scheduled(ARRIVAL), None),
+    ("read-again", lambda: scheduled(ARRIVAL, Arrival(1, (0, 7), 600)), None),
+    ("sent-again", lambda: scheduled(ARRIVAL, Arrival(1, (0, 8), 600)), checks.DUPLICATES),
+    ("never-sent", lambda: scheduled(), checks.LOST_MESSAGES),
+    ("unsure-absent", lambda: scheduled(is_acknowledged=None), None),
+    ("unsure-once", lambda: scheduled(ARRIVAL, is_acknowledged=None), None),
+    ("unsure-twice", lambda: scheduled(ARRIVAL, Arrival(1, (1, 7), 600), is_acknowledged=None),
+     checks.DUPLICATES),
+    ("aborted-absent", lambda: scheduled(is_acknowledged=False), None),
+    ("aborted-sent", lambda: scheduled(ARRIVAL, is_acknowledged=False), checks.ABORTED_READS),
+    ("other-key", lambda: scheduled(ARRIVAL._replace(number=2)), checks.ALTERED),
+    ("other-value", lambda: changed(value=None), checks.ALTERED),
+    ("other-headers", lambda: changed(headers=(("h", b"1"),)), checks.ALTERED),
+    ("other-partition", lambda: changed(partition=1), checks.ALTERED),
+    ("read-early", lambda: scheduled(Arrival(1, (0, 7), 499)), checks.EARLY),
+    ("sent-early", lambda: scheduled(ARRIVAL._replace(stamp=499)), checks.EARLY),
+    ("by-the-jump", lambda: jumped(300, 150, read=200, stamp=500), None),
+    ("beyond-the-jump", lambda: jumped(300, 150, read=199, stamp=500), checks.EARLY),
+    ("before-the-jump", lambda: jumped(300, 250, read=240, stamp=500), checks.EARLY),
+    ("by-another-node", lambda: jumped(300, 150, read=200, stamp=200), checks.EARLY),
+    ("due-in-the-jump", lambda: jumped(300, 150, 200, read=300, stamp=210), None),
+    ("due-after-the-jump", lambda: jumped(300, 150, 190, read=300, stamp=500), checks.EARLY),
+    ("written-after-the-jump", lambda: jumped(900, 10, 90, read=300, stamp=500), checks.EARLY),
+    ("behind", lambda: jumped(-300, 50, read=800, stamp=500), None),
+    ("early-behind", lambda: jumped(-300, 50, read=600, stamp=300), checks.EARLY),
+    ("due-before-the-step-back", lambda: jumped(-300, 505, read=510, stamp=208), None),
+    ("early-after-the-step-back", lambda: jumped(-300, 150, read=400, stamp=100), checks.EARLY),
     ("short-failure", lambda: explained("", ""), None),
     ("named-cause", lambda: explained("", "", "disk_full", "", ""), None),
     ("any-cause", lambda: explained("", "", "offline", cause=None), None),

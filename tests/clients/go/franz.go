@@ -23,7 +23,8 @@ type franz struct {
 }
 
 func newFranz(bootstrap string) (adapter, error) {
-	base := []kgo.Opt{kgo.SeedBrokers(bootstrap), kgo.MetadataMinAge(metadataAge)}
+	seeds := strings.Split(bootstrap, ",")
+	base := []kgo.Opt{kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(metadataAge)}
 	client, err := kgo.NewClient(base...)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,1 @@
+"""Back-off and scheduled delivery on three nodes, under faults and jumps of the clock."""
