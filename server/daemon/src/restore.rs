@@ -64,7 +64,7 @@ impl Host for BrokerHost {
             id: config.node_id,
             cluster_id: identity.map(|own| own.cluster_id.clone()).unwrap_or_default(),
             url: self.store.url().to_owned(),
-            has_backups: config.remote.backup_interval_ms.is_some(),
+            backup_interval_ms: config.remote.backup_interval_ms,
             keep_ms: config.remote.backup_keep_ms,
             internal_replicas: config.groups.topic.replication_factor.unsigned_abs(),
             memory_bytes: (config.memory.total / 4).clamp(16 << 20, 128 << 20) as u32,

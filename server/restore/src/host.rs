@@ -59,8 +59,8 @@ pub struct Node {
     pub cluster_id: String,
     /// Its `remote.log.storage.url`.
     pub url: String,
-    /// Whether it has `remote.log.backup.interval.ms`.
-    pub has_backups: bool,
+    /// Its `remote.log.backup.interval.ms`, if it makes backups.
+    pub backup_interval_ms: Option<u64>,
     /// Its `remote.log.backup.keep.ms`.
     pub keep_ms: u64,
     /// Its `offsets.topic.replication.factor`.

@@ -13,6 +13,7 @@ use corelog_coordinator::share::ShareKey;
 use corelog_coordinator::share::state::Backup;
 use corelog_coordinator::share::state::record::{self as share, Progress};
 use corelog_metadata::mirror::is_reserved_group;
+use corelog_metadata::schedule;
 use corelog_remote::manifest::RemoteLog;
 
 use super::topics::Planned;
@@ -166,6 +167,10 @@ impl Replay {
             let is_local = !is_reserved_group(key.group.as_str());
             if is_local && committed.offset > log.end {
                 committed.offset = log.end;
+                // Uploads were late, so the target may lack any record that counts as sent.
+                if key.group.as_str() == schedule::GROUP {
+                    committed.metadata = "".into();
+                }
                 positions.lowered.push(key.group.to_string());
             } else if is_local && (Offset::ZERO..log.start).contains(&committed.offset) {
                 committed.offset = log.start;

@@ -9,6 +9,7 @@ pub(crate) mod newcomers;
 pub(crate) mod ownership;
 pub(crate) mod positions;
 pub(crate) mod retention;
+pub(crate) mod schedules;
 pub(crate) mod settings;
 #[cfg(test)]
 mod tests;

@@ -8,6 +8,7 @@ use corelog_metadata::metadata::name::is_internal;
 use corelog_metadata::metadata::record::{BrokerId, ConfigResource};
 use corelog_metadata::metadata::{Image, Record};
 use corelog_metadata::mirror::NAME;
+use corelog_metadata::schedule::target_in;
 use corelog_metadata::tiered::grace::{GRACE_MS, Grace};
 use corelog_remote::manifest::RemoteLog;
 
@@ -156,7 +157,9 @@ impl Defaults {
             Some(value) => std::slice::from_ref(value),
             None => &self.own[name][..],
         };
-        let is_exempt = is_internal(topic.name()) || topic.configs.contains_key(NAME);
+        let is_exempt = is_internal(topic.name())
+            || topic.configs.contains_key(NAME)
+            || target_in(&topic.configs).is_some();
         let deletes = !is_exempt && values(POLICY).iter().any(|it| it.contains("delete"));
         values(MS).iter().filter_map(|ms| ms.trim().parse::<u64>().ok()).min().filter(|_| deletes)
     }

@@ -19,6 +19,7 @@ use corelog_metadata::metadata::record::{BrokerId, ConfigResource, HIDDEN};
 use corelog_metadata::metadata::registration::Registration;
 use corelog_metadata::metadata::{Image, Record};
 use corelog_metadata::mirror::GROUP;
+use corelog_metadata::schedule;
 use corelog_metadata::tiered::grace::{GRACE_MS, Grace};
 use corelog_metadata::tiered::{OWNER, RESTORING};
 use corelog_remote::cluster::{ClusterObject, Revision, TopicObject};
@@ -49,7 +50,7 @@ fn topic(name: &str, id: u8) -> Record {
     Record::Topic { name: name.into(), id: TopicId([id; 16]) }
 }
 
-fn pairs(text: &str) -> BTreeMap<String, String> {
+pub(super) fn pairs(text: &str) -> BTreeMap<String, String> {
     let pairs = text.split(' ').filter_map(|pair| pair.split_once('='));
     pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
@@ -169,7 +170,7 @@ fn a_late_flag_does_not_abandon_a_topic_that_is_being_loaded() {
 #[test]
 fn configs_fit_the_new_cluster() {
     use Purpose::{Backup, Tiered};
-    let tiered = "remote.storage.enable=true";
+    let (tiered, holding) = ("remote.storage.enable=true", "delivery.target.topic=jobs");
     for (name, before, purpose, after, is_loaded) in [
         ("t", "min.insync.replicas=3 pinned.cores=9", Backup, "min.insync.replicas=2", true),
         ("t", tiered, Tiered, tiered, false),
@@ -177,6 +178,7 @@ fn configs_fit_the_new_cluster() {
         ("t", "", Tiered, "", true),
         ("_schemas", "mirror.failovers=1", Backup, "mirror.failovers=3", true),
         ("_schemas", "mirror.name=m", Backup, "mirror.name=m", true),
+        ("t", holding, Backup, "delivery.target.topic=jobs mirror.failovers=2", true),
         ("__consumer_offsets", "", Backup, "", false),
     ] {
         let topic = planned(name, before, purpose);
@@ -346,6 +348,22 @@ fn the_offsets_of_mirrors_at_their_sources_are_not_lowered() {
         replay.add(&bytes, Offset::ZERO).expect("a valid record");
         let found = replay.positions(&[planned("t", "", Purpose::Backup)]);
         assert_eq!((found.offsets[0].1.offset.0, found.lowered.len()), expected, "{name}");
+    }
+}
+
+#[test]
+fn a_progress_beyond_the_restored_end_is_dropped() {
+    for (name, offset, expected) in
+        [(schedule::GROUP, 10, "sent"), (schedule::GROUP, 11, ""), ("g", 11, "sent")]
+    {
+        let key = OffsetKey { group: name.into(), topic: "t".into(), partition: 0 };
+        let committed = Committed { metadata: "sent".into(), ..commit(offset) };
+        let stored = group::Record::Offset(key, Some(committed)).encode();
+        let (bytes, mut replay) =
+            (batch(0, None, &stored.key, stored.value.as_deref()), Replay::default());
+        replay.add(&bytes, Offset::ZERO).expect("a valid record");
+        let found = replay.positions(&[planned("t", "", Purpose::Backup)]);
+        assert_eq!(&*found.offsets[0].1.metadata, expected, "{name} {offset}");
     }
 }
 

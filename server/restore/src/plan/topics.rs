@@ -8,6 +8,7 @@ use corelog_metadata::metadata::Image;
 use corelog_metadata::metadata::image::PINNED_CORES;
 use corelog_metadata::metadata::name::is_internal;
 use corelog_metadata::mirror::{NAME, RESTORE};
+use corelog_metadata::schedule::target_in;
 use corelog_metadata::tiered::{self, ENABLE};
 use corelog_remote::cluster::{Revision, TopicObject};
 use corelog_remote::manifest::{RemoteLog, RemoteManifest};
@@ -138,8 +139,9 @@ impl Planned {
         {
             lower(value, replicas);
         }
-        // Records may name lost schemas. A mirror copies those schemas again.
-        if saved.name == SCHEMAS && !configs.contains_key(NAME) {
+        // Records may name lost schemas, and a scheduler's progress may count lost records as sent.
+        // A mirror copies both again.
+        if (saved.name == SCHEMAS || target_in(&configs).is_some()) && !configs.contains_key(NAME) {
             let count = configs.get(FAILOVERS).and_then(|count| count.trim().parse().ok());
             let count = restores.saturating_add(count.unwrap_or(0));
             configs.insert(FAILOVERS.to_owned(), count.to_string());
@@ -219,7 +221,12 @@ pub(crate) fn describe(topics: &[Planned], brokers: u16, report: &mut Report) {
     });
     note(&format!("{MIN_ISR} is lowered to {brokers}"), &|one| differs(one, MIN_ISR));
     note(&format!("{PINNED_CORES} is removed"), &|one| differs(one, PINNED_CORES));
-    note("new schema ids leap by a million", &|one| differs(one, FAILOVERS));
+    note("new schema ids leap by a million", &|one| {
+        one.name() == SCHEMAS && differs(one, FAILOVERS)
+    });
+    note("holding topics may send their last records again", &|one| {
+        target_in(&one.configs).is_some() && differs(one, FAILOVERS)
+    });
     note("one replica, until `corelog topic alter --replication-factor`", &|one| {
         one.replicas == 1 && brokers > 1
     });

@@ -27,7 +27,7 @@ pub(super) struct Archive<'a> {
 /// Fails unless this cluster has a backup that reaches back to a time.
 pub(super) async fn check_backups(cx: &Context, as_of: Option<Timestamp>) -> Result<()> {
     let image = cx.image().await?;
-    let has_backups = cx.node.has_backups || tiered::has_backup_objects(&image);
+    let has_backups = cx.node.backup_interval_ms.is_some() || tiered::has_backup_objects(&image);
     let why = if tiered::is_restoring(&image) {
         "the cluster is being restored".to_owned()
     } else if !has_backups {

@@ -35,7 +35,7 @@ pub(super) async fn metadata(
     (newest, former): (&Saved, &str),
     as_of: Timestamp,
 ) -> Result<Earlier> {
-    if !cx.node.has_backups {
+    if cx.node.backup_interval_ms.is_none() {
         let why =
             "a restore to a time needs remote.log.backup.interval.ms, to keep the later states";
         return Err(Error::Final(why.to_owned()));

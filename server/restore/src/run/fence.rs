@@ -60,7 +60,7 @@ async fn take_manifest(source: Source<'_>, topic: &Planned, owner: &str, when: W
                 let claim = Claim { epoch: LeaderEpoch(0), incarnation: [0; 16] };
                 let (owner, log) = Default::default();
                 let mut first = RemoteManifest::new(owner, claim, purpose, log);
-                if was_never_saved && has_history && cx.node.has_backups {
+                if was_never_saved && has_history && cx.node.backup_interval_ms.is_some() {
                     // It stays empty at every earlier time, as it was without a manifest.
                     first.upgrade(Timestamp(0), cx.node.keep_ms);
                     first.history.keep_ms = Some(cx.node.keep_ms);

@@ -32,7 +32,9 @@ pub(super) async fn run(cx: &Context, name: Option<&str>) -> Result<History> {
         Some(name) => Vec::from_iter(image.topic(name)),
         None => {
             let folders = BTreeSet::from_iter(Bucket(cx).folders("").await?);
-            let is_saved = |id: TopicId| cx.node.has_backups || folders.contains(&id.to_string());
+            let is_saved = |id: TopicId| {
+                cx.node.backup_interval_ms.is_some() || folders.contains(&id.to_string())
+            };
             image
                 .topics()
                 .filter(|one| *one.name != *TRANSACTION_STATE && is_saved(one.id))
@@ -59,7 +61,12 @@ pub(super) async fn run(cx: &Context, name: Option<&str>) -> Result<History> {
     let keep_ms = if reads_history(&image) { cx.node.keep_ms } else { 0 };
     let mut notes = Vec::from_iter(note(cx, &image).await?);
     notes.extend(cx.report.take().lost.into_iter().take(TOPICS));
-    Ok(History { keep_ms: cx.node.has_backups.then_some(keep_ms), topics: rows, omitted, notes })
+    Ok(History {
+        keep_ms: cx.node.backup_interval_ms.and(Some(keep_ms)),
+        topics: rows,
+        omitted,
+        notes,
+    })
 }
 
 pub(super) fn not_found(name: &str) -> Error {
@@ -84,8 +91,12 @@ async fn note(cx: &Context, image: &Image) -> Result<Option<String>> {
         _ if is_foreign => {
             "the store belongs to another cluster; see `corelog cluster status`".into()
         }
-        Some(ended) if !cx.node.has_backups => format!("backups ended at {}", time(ended)),
-        _ if !cx.node.has_backups => "a history needs remote.log.backup.interval.ms".into(),
+        Some(ended) if cx.node.backup_interval_ms.is_none() => {
+            format!("backups ended at {}", time(ended))
+        }
+        _ if cx.node.backup_interval_ms.is_none() => {
+            "a history needs remote.log.backup.interval.ms".into()
+        }
         _ if cx.node.keep_ms == 0 => "remote.log.backup.keep.ms is 0, so nothing is kept".into(),
         _ if !reads_history(image) => {
             "the cluster keeps no history yet; `corelog cluster status` says why".into()

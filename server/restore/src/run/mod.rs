@@ -228,7 +228,7 @@ async fn plan(cx: &Context, cluster: &ClusterObject, as_of: Option<Timestamp>) -
         records.extend(last.producer_ids(to.generation.saturating_sub(newest.revision.generation)));
         let setting = "remote.log.backup.interval.ms";
         let is_set = [both.old, both.new].map(|one| one.broker_configs(None).contains_key(setting));
-        if !cx.node.has_backups && !is_set.contains(&true) {
+        if cx.node.backup_interval_ms.is_none() && !is_set.contains(&true) {
             report.changed.insert(format!("this cluster makes no backups; set {setting}"));
         }
         cluster.ended.into_iter().for_each(|ended| as_of::note_end(ended, as_of, report));

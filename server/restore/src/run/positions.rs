@@ -9,6 +9,7 @@ use corelog_base::id::{Offset, PartitionIndex, Timestamp, TopicId, TopicPartitio
 use corelog_coordinator::group::name::partition_of;
 use corelog_metadata::metadata::name::{CONSUMER_OFFSETS, SHARE_GROUP_STATE};
 use corelog_metadata::metadata::{Image, Topic};
+use corelog_metadata::schedule;
 use corelog_metadata::tiered::restores::{Restore, is_unfinished};
 
 use super::archive::{self, Archive};
@@ -21,6 +22,7 @@ use crate::order::{GroupOrder, Order};
 use crate::plan::positions::{
     Position, Present, Replay, Undo, Wanted, add_older, select, select_deleted, topic_of,
 };
+use crate::plan::schedules::last_alive;
 use crate::plan::some;
 use crate::plan::timeline::Piece;
 use crate::undo::{GroupRestored, PositionReport};
@@ -120,11 +122,55 @@ pub(super) async fn of_topic(
     let wanted = Wanted { group: None, topic: Some((name, source)) };
     let search = Search::new(cx, wanted, as_of.or(deleted), false);
     let mut found = search.topic(CONSUMER_OFFSETS).await?;
+    found.retain(|one| *one.group != *schedule::GROUP);
     found.extend(search.topic(SHARE_GROUP_STATE).await?);
     Ok(Found(match deleted.filter(|_| as_of.is_none()) {
         Some(noticed) => select_deleted(found, (saved, noticed), &mut cx.report.borrow_mut()),
         None => select(found, Undo::Nothing),
     }))
+}
+
+/// Reads the progress that a holding topic had `margin_ms` before the state that is restored. A
+/// removed progress counts too, since an old one only repeats records. Changes nothing.
+pub(super) async fn progress(
+    cx: &Context,
+    origin: &Restore,
+    margin_ms: u64,
+) -> Result<Vec<Position>> {
+    cx.step("reading the scheduler's progress", 0);
+    let known = catalog::named(cx, &origin.source_name).await?;
+    let Some(known) = known.iter().find(|one| one.id == origin.source) else {
+        return Ok(Vec::new());
+    };
+    let topic = Some((origin.source_name.as_str(), origin.source));
+    let wanted = Wanted { group: Some(schedule::GROUP), topic };
+    let time = origin.time.or(known.deleted).unwrap_or(origin.planned);
+    let mut found = Search::new(cx, wanted, Some(time), false).topic(CONSUMER_OFFSETS).await?;
+    let is_early = |time: Timestamp| known.created.is_some_and(|created| time < created);
+    if margin_ms > 0 {
+        let time = Timestamp(last_alive(&found, time).0.saturating_sub_unsigned(margin_ms));
+        if is_early(time) {
+            return Ok(Vec::new());
+        }
+        found = Search::new(cx, wanted, Some(time), false).topic(CONSUMER_OFFSETS).await?;
+    }
+    // A commit without an id may be for an earlier topic of this name.
+    found.retain(|one| one.topic_id.is_some() || !is_early(one.time));
+    Ok(found)
+}
+
+/// Gives a restored holding topic its progress. `ranges` has its partitions' offsets.
+pub(super) async fn give_progress(
+    cx: &Context,
+    mut progress: Vec<Position>,
+    topic: &Topic,
+    ranges: &[Range<Offset>],
+) -> Result<()> {
+    progress.retain_mut(|one| {
+        let range = usize::try_from(one.partition).ok().and_then(|index| ranges.get(index));
+        range.inspect(|range| one.state.move_into(range)).is_some()
+    });
+    Coordinators::new(cx).set(topic, progress, &BTreeMap::new()).await
 }
 
 /// Gives the groups their positions in the restored topic, which a dry run lacks. `ranges` has its
@@ -186,6 +232,11 @@ fn check_free(group: &str, position: &Position, listed: Option<&Listed>) -> Resu
 pub(super) async fn restore(cx: &Context, order: &GroupOrder) -> Result<GroupRestored> {
     let Order { dry_run, as_of_ms, .. } = cx.order;
     let (group, time) = (&*order.name, as_of_ms.map(Timestamp));
+    if group == schedule::GROUP {
+        let why = "that group belongs to the schedulers; to send records again, restore their \
+                   holding topic with `corelog topic restore --as-of TIME --as NEW`";
+        return Err(Error::Final(why.to_owned()));
+    }
     archive::check_backups(cx, time).await?;
     let image = cx.image().await?;
     let places = Places::new(&image, order.topic.as_deref());

@@ -20,7 +20,9 @@ use super::{archive, catalog, origin, positions, retention, survey};
 use crate::error::{Error, Result};
 use crate::order::TopicOrder;
 use crate::plan::known::Known;
+use crate::plan::positions::Position;
 use crate::plan::retention::{Defaults, inherits_any, pin_earlier};
+use crate::plan::schedules;
 use crate::plan::settings::Settings;
 use crate::plan::time;
 use crate::plan::topic::{self, Earlier, LOCAL_BYTES};
@@ -32,6 +34,8 @@ struct Plan {
     topic: Planned,
     /// By partition.
     extents: Vec<Extent>,
+    /// That of a holding topic's scheduler.
+    progress: Vec<Position>,
     /// The source's.
     replicas: u32,
     /// The `retention.ms` that the first day suspends.
@@ -108,10 +112,12 @@ async fn attempt(
         load(cx, &plan).await?;
     }
     let (image, mut groups) = (cx.image().await?, Vec::new());
+    let ranges: Vec<Range<Offset>> = plan.topic.logs.iter().map(|log| log.start..log.end).collect();
+    let own = image.topic_by_id(plan.topic.id).filter(|_| writes);
+    if let Some(own) = own {
+        positions::give_progress(cx, std::mem::take(&mut plan.progress), own, &ranges).await?;
+    }
     if let Some(found) = found {
-        let ranges: Vec<Range<Offset>> =
-            plan.topic.logs.iter().map(|log| log.start..log.end).collect();
-        let own = image.topic_by_id(plan.topic.id).filter(|_| writes);
         groups = positions::give(cx, found, own.map(|own| &**own), &ranges).await?;
     }
     if writes {
@@ -158,6 +164,7 @@ async fn plan(cx: &Context, order: &TopicOrder, earlier: Option<&Restore>) -> Re
         topic::planned((new_id(), &order.name), &saved, destination(cx, &image));
     topic.logs = extents.iter().map(|one| one.log.clone()).collect();
     pin_defaults(cx, &mut topic, &image, asked.or(known.deleted)).await?;
+    let progress = Box::pin(schedule(cx, &mut topic, &saved, &origin)).await?;
     let brokers = retention::brokers(cx).await?;
     let defaults =
         Defaults::new(&Default::default(), Settings { old: &image, new: &image }, &brokers);
@@ -166,7 +173,36 @@ async fn plan(cx: &Context, order: &TopicOrder, earlier: Option<&Restore>) -> Re
     describe(&topic, &saved, &omitted, known, report);
     let retention_ms = graces.first().map_or(u64::MAX, |(_, grace)| grace.retention_ms);
     let safe_until = topic::safe_until(known.expires, asked, cx.node.keep_ms);
-    Ok(Plan { origin, topic, extents, replicas: saved.replicas, retention_ms, safe_until })
+    Ok(Plan {
+        origin,
+        topic,
+        extents,
+        progress,
+        replicas: saved.replicas,
+        retention_ms,
+        safe_until,
+    })
+}
+
+/// Decides whether a holding topic is paused, and returns its progress.
+async fn schedule(
+    cx: &Context,
+    topic: &mut Planned,
+    source: &TopicObject,
+    origin: &Restore,
+) -> Result<Vec<Position>> {
+    let new = (topic.saved.name.as_str(), origin.time.filter(|at| *at != origin.planned));
+    let Some(note) = schedules::pause(&mut topic.configs, new, source) else {
+        return Ok(Vec::new());
+    };
+    let margin_ms = schedules::margin_ms(&topic.configs, cx.node.backup_interval_ms);
+    let progress = positions::progress(cx, origin, margin_ms).await?;
+    let changed = &mut cx.report.borrow_mut().changed;
+    changed.insert(note);
+    if progress.is_empty() {
+        changed.insert("its scheduler had no progress, so no record counts as sent".to_owned());
+    }
+    Ok(progress)
 }
 
 async fn extents(cx: &Context, origin: &Restore, known: &Known, count: u32) -> Result<Vec<Extent>> {
