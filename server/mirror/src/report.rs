@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use corelog_client::shell;
+use corelog_metadata::schedule::PAUSED;
 use corelog_wire::messages::describe_log_dirs::DescribeLogDirsRequest;
 use serde::{Deserialize, Serialize};
 
@@ -117,6 +119,15 @@ impl Problem {
     /// A condition that the operator should know of.
     pub fn note(kind: &str, problem: impl Into<String>, remedy: impl Into<String>) -> Problem {
         Problem { is_fault: false, ..Problem::fault(kind, problem, remedy) }
+    }
+
+    /// What hinders a promotion while a holding topic sends at the source with these addresses.
+    #[must_use]
+    pub fn sending(topic: &str, source: &str) -> Problem {
+        let flags = format!("--config {PAUSED}=true {}", shell::flag("bootstrap", source));
+        let problem = format!("holding topic `{topic}` is not paused at the source");
+        let remedy = format!("run `{}`", shell::command("topic alter", topic, &flags));
+        Problem::fault("schedule_running", problem, remedy)
     }
 }
 
@@ -236,4 +247,6 @@ pub struct SyncReport {
     pub acls: u64,
     /// What failed, was skipped or was omitted.
     pub problems: Vec<Problem>,
+    /// The holding topics that are not paused at the source, each with its target.
+    pub sending: BTreeMap<String, String>,
 }

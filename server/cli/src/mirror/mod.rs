@@ -2,7 +2,7 @@
 //! when it is run again.
 //!
 //! - `stored`, `topics`, `logs`, `ask`: the configs of mirrors and topics, log ends, and copiers
-//! - `view`, `readiness`, `outcome`: decisions, without I/O
+//! - `view`, `readiness`, `schedules`, `outcome`: decisions, without I/O
 //! - the others: the commands
 
 mod arguments;
@@ -14,6 +14,7 @@ mod words;
 
 mod outcome;
 mod readiness;
+mod schedules;
 mod view;
 
 mod adopt;

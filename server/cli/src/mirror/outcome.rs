@@ -110,9 +110,9 @@ pub(super) fn worst_first(losses: &mut [Loss]) {
     losses.sort_by_key(|loss| -loss.lag.records.unwrap_or(i64::MAX));
 }
 
-/// Compares the logs with the ends that a promotion has recorded. Applications have had time to
-/// write to the topics that an earlier run has sealed, which are sorted.
-pub(super) fn verify(recorded: &Ends, logs: &Logs, sealed_before: &[String]) -> Vec<Problem> {
+/// Compares the logs with the ends that a promotion has recorded. Applications or schedulers have
+/// had time to write to the topics that are `in_use`, which are sorted.
+pub(super) fn verify(recorded: &Ends, logs: &Logs, in_use: &[String]) -> Vec<Problem> {
     let mut found: BTreeMap<_, Vec<String>> = BTreeMap::new();
     for (topic, ends) in recorded {
         let actual = logs.get(topic).map_or(&[][..], |log| log.ends.as_slice());
@@ -126,7 +126,7 @@ pub(super) fn verify(recorded: &Ends, logs: &Logs, sealed_before: &[String]) -> 
                     (true, "end_lower", "keep the source: it has records that this cluster lacks")
                 }
                 Some(_) => (
-                    sealed_before.binary_search(topic).is_err(),
+                    in_use.binary_search(topic).is_err(),
                     "end_higher",
                     "unless applications write here already, a producer still writes to the \
                      source: stop it, and compare the ends with `corelog topic describe`",

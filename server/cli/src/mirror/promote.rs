@@ -61,8 +61,9 @@ pub(super) fn run(arguments: &PromoteArguments) -> Result<ExitCode, Failure> {
     }
     sealer.stop_mirror()?;
     let logs = sealer.settle(&recorded)?;
+    let in_use = sealer.in_use();
     let outcome = &mut sealer.outcome;
-    outcome.problems.extend(outcome::verify(&recorded, &logs, &outcome.sealed_before));
+    outcome.problems.extend(outcome::verify(&recorded, &logs, &in_use));
     if !outcome.failed_over.is_empty() {
         let topics = some("topic", &outcome.failed_over);
         let problem = format!("the mirror was sealed before the copy of {topics} was confirmed");

@@ -133,7 +133,12 @@ fn equal_ends(view: &View, scope: &Scope) -> Result<Ends, Step> {
     if let Some(names) = obstacles.get(&STOPPED) {
         return Err(Step::Fail(problem(STOPPED, names)));
     }
-    let problems = Vec::from_iter(obstacles.iter().map(|(why, names)| problem(*why, names)));
+    // A scheduler that sends keeps the ends from standing, so no last round would name it.
+    let is_own = |name: &String| scope.has(name) && view.mirrored().any(|one| one.topic == *name);
+    let sending = view.sending.iter().filter(|(topic, target)| is_own(topic) || is_own(target));
+    let mut problems =
+        Vec::from_iter(sending.map(|(topic, _)| Problem::sending(topic, &view.from)));
+    problems.extend(obstacles.iter().map(|(why, names)| problem(*why, names)));
     if problems.is_empty() { Ok(ends) } else { Err(Step::Wait(problems)) }
 }
 

@@ -1,5 +1,6 @@
 //! The steps that a promotion and a failover share.
 
+use std::collections::BTreeSet;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -15,6 +16,7 @@ use super::logs::{self, Logs, Open, TopicLogs};
 use super::outcome::{self, Outcome};
 use super::overtaken;
 use super::readiness::Ends;
+use super::schedules;
 use super::stored::{self, Stored};
 use super::topics::{self, Marked, Marks};
 use super::view::{View, has_fault, tidy};
@@ -39,6 +41,8 @@ pub(super) struct Sealer<'a> {
     has_acls: bool,
     /// The mirror's topics in the scope, with the changes of this run.
     marked: Marked,
+    /// The topics that the mirror wrote before this run, also outside the scope.
+    mirrored: BTreeSet<String>,
 }
 
 impl<'a> Sealer<'a> {
@@ -52,6 +56,8 @@ impl<'a> Sealer<'a> {
         let view = View::new(mirror.as_ref().unwrap_or(&bare), &reports);
         let needed = view.mirrored().map(|one| one.topic.as_str()).filter(|one| scope.has(one));
         let mut marked = topics::read(&mut cluster, &Vec::from_iter(needed))?;
+        let mirrored = marked.iter().filter(|(_, marks)| marks.is_written_by(name));
+        let mirrored = BTreeSet::from_iter(mirrored.map(|(topic, _)| topic.clone()));
         marked.retain(|topic, marks| {
             scope.has(topic) && (marks.is_written_by(name) || marks.is_sealed_by(name))
         });
@@ -76,7 +82,17 @@ impl<'a> Sealer<'a> {
         topics::write(&mut cluster, &planned, true)?;
         let (name, dry_run, is_whole) = (name.clone(), target.dry_run, scope.is_whole());
         let outcome = Outcome { name, dry_run, is_whole, sealed_before, ..Outcome::default() };
-        Ok(Sealer { cluster, scope, view, outcome, target, has_settings, has_acls, marked })
+        Ok(Sealer {
+            cluster,
+            scope,
+            view,
+            outcome,
+            target,
+            has_settings,
+            has_acls,
+            marked,
+            mirrored,
+        })
     }
 
     /// The topics that are left to seal.
@@ -89,6 +105,17 @@ impl<'a> Sealer<'a> {
     pub(super) fn recorded_ends(&self) -> Ends {
         let all = self.marked.iter();
         all.filter_map(|(topic, marks)| Some((topic.clone(), marks.recorded_ends()?))).collect()
+    }
+
+    /// The sealed topics that may have got records here already, sorted: those of earlier runs, and
+    /// those that a scheduler writes since this one.
+    pub(super) fn in_use(&self) -> Vec<String> {
+        let resumed = self.marked.iter().filter(|(_, marks)| marks.pauses == Some(false));
+        let written = resumed.flat_map(|(topic, marks)| marks.target.iter().chain([topic]));
+        BTreeSet::from_iter(written.chain(&self.outcome.sealed_before))
+            .into_iter()
+            .cloned()
+            .collect()
     }
 
     /// Reports what earlier runs have noted of the topics that they failed over.
@@ -150,7 +177,7 @@ impl<'a> Sealer<'a> {
         Ok(())
     }
 
-    fn write(&mut self, marked: Marked) -> Result<(), Failure> {
+    fn write(&mut self, mut marked: Marked) -> Result<(), Failure> {
         if !self.scope.is_whole() && std::mem::take(&mut self.has_acls) {
             let problem = "an ACL that also covers a mirrored topic still follows the source";
             let remedy = "before you revoke such a right there, grant it here on the sealed \
@@ -158,7 +185,9 @@ impl<'a> Sealer<'a> {
             self.outcome.problems.push(Problem::note("acl_shared", problem, remedy));
         }
         progress::set(format_args!("sealing {}", some("topic", marked.keys())));
+        let notes = schedules::decide(&mut marked, &self.mirrored);
         topics::write(&mut self.cluster, &marked, self.target.dry_run)?;
+        self.outcome.problems.extend(notes);
         self.marked.extend(marked);
         Ok(())
     }

@@ -299,6 +299,21 @@ fn a_failed_adoption_takes_its_settings_back() {
 }
 
 #[test]
+fn a_promotion_waits_for_the_schedulers_that_read_or_write_its_topics() {
+    for (topic, target, expected) in [
+        ("t", "other", "schedule_running"),
+        ("other", "t", "schedule_running"),
+        ("other", "old", "watch"),
+    ] {
+        let sending = [(topic.to_owned(), target.to_owned())].into();
+        let view = View { sending, ..view(State::Active, 1, vec![at(5, 5)]) };
+        let zero = Duration::ZERO;
+        let step = Readiness::default().observe(&view, &only("t|old"), zero, zero);
+        assert_eq!(word(&step), expected);
+    }
+}
+
+#[test]
 fn a_promotion_sees_what_others_did_while_it_waited() {
     let mirrored = Marks { mirror: Some("m".to_owned()), ..Marks::default() };
     let known = Marked::from([("t".to_owned(), mirrored.clone())]);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use corelog_config::mirror::{FAILOVERS, SEALED_LOSSES};
 use corelog_core::mirror::{ADOPTED, NAME, SEALED, SEALED_ENDS, SOURCE, Seal};
+use corelog_core::schedule::{PAUSED, TARGET};
 use corelog_security::clock::now_ms;
 
 use super::stored::Stored;
@@ -11,7 +12,8 @@ use crate::client::{Cluster, Connection, Topic, topics_at};
 use crate::cluster::configs::{self, Configs, Kind, Operation};
 use crate::failure::Failure;
 
-const KEYS: [&str; 7] = [NAME, SOURCE, SEALED, SEALED_ENDS, FAILOVERS, ADOPTED, SEALED_LOSSES];
+const KEYS: [&str; 9] =
+    [NAME, SOURCE, SEALED, SEALED_ENDS, FAILOVERS, ADOPTED, SEALED_LOSSES, TARGET, PAUSED];
 /// Kafka's limit for a config's value.
 pub(super) const MAX_VALUE_BYTES: usize = i16::MAX as usize;
 
@@ -28,6 +30,11 @@ pub(super) struct Marks {
     pub(super) adopted: Option<String>,
     /// `None` leaves the report as it is, unless the topic is adopted.
     pub(super) losses: Option<String>,
+    /// That of a holding topic. It is only read, like `is_paused`.
+    pub(super) target: Option<String>,
+    pub(super) is_paused: bool,
+    /// `None` leaves the pause as it is.
+    pub(super) pauses: Option<bool>,
 }
 
 /// By the topic's name.
@@ -35,7 +42,7 @@ pub(super) type Marked = BTreeMap<String, Marks>;
 
 impl Marks {
     fn new(configs: &Configs) -> Marks {
-        let [mirror, source, sealed, ends, count, adopted, losses] =
+        let [mirror, source, sealed, ends, count, adopted, losses, target, paused] =
             KEYS.map(|key| configs.get(key).filter(|value| !value.is_empty()).map(str::to_owned));
         Marks {
             mirror,
@@ -45,6 +52,9 @@ impl Marks {
             failovers: count.and_then(|it| it.parse().ok()),
             adopted,
             losses,
+            target: target.map(|name| name.trim().to_owned()),
+            is_paused: paused.is_some_and(|value| value.trim().eq_ignore_ascii_case("true")),
+            pauses: None,
         }
     }
 
@@ -72,6 +82,9 @@ impl Marks {
             sealed: Some(seal.value(mirror)),
             adopted: None,
             losses: None,
+            target: self.target.clone(),
+            is_paused: self.is_paused,
+            pauses: None,
             ends: ends.filter(|ends| ends.len() <= MAX_VALUE_BYTES),
             failovers: match seal {
                 Seal::Promoted => self.failovers,
@@ -99,7 +112,11 @@ impl Marks {
             Some(report) => Some((SEALED_LOSSES, Operation::Set, report.clone())),
             None => self.mirror.as_ref().map(|_| (SEALED_LOSSES, Operation::Delete, String::new())),
         };
-        changes.chain(count).chain(adopted).chain(losses).collect()
+        let pause = self.pauses.map(|pauses| match pauses {
+            true => (PAUSED, Operation::Set, "true".to_owned()),
+            false => (PAUSED, Operation::Delete, String::new()),
+        });
+        changes.chain(count).chain(adopted).chain(losses).chain(pause).collect()
     }
 }
 

@@ -31,6 +31,9 @@ pub(super) struct View {
     /// Whether any broker has listed the topics.
     #[serde(skip)]
     pub(super) is_reported: bool,
+    /// The holding topics that are not paused at the source, each with its target.
+    #[serde(skip)]
+    pub(super) sending: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
@@ -123,6 +126,7 @@ impl View {
             let problem = "no broker syncs the topics and groups";
             problems.push(Problem::fault("no_sync", problem, SEE_CLUSTER));
         }
+        let sending = sync.map(|sync| sync.sending.clone()).unwrap_or_default();
         let sync = sync.filter(|sync| sync.age_ms.is_some());
         let mut view = View {
             name: mirror.name.clone(),
@@ -137,6 +141,7 @@ impl View {
             problems,
             topics: topics(&nodes),
             is_reported: !nodes.is_empty(),
+            sending,
         };
         if view.state == State::Sealed {
             view.problems = Vec::from_iter(view.unfinished());

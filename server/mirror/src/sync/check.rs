@@ -7,6 +7,7 @@ use corelog_client::escape::Escaped;
 use corelog_client::nonblocking::{Broker, Connector};
 use corelog_config::mirror::{Mirror, State, is_of_vendor};
 use corelog_metadata::mirror::{NAME, SEALED};
+use corelog_metadata::schedule::target_in;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use corelog_wire::messages::metadata::MetadataRequest;
@@ -16,6 +17,7 @@ use super::configs::{self, BATCH, TOPIC};
 use super::coordinator::{Coordinator, Kind, Wanted};
 use super::peer::{Peer, concurrently, denied};
 use super::plan::configs::Local;
+use super::plan::schedules;
 use super::plan::topics::{Cluster, Writer, writer};
 use super::problems::{LISTED_MAX, names, quoted, some_of};
 use super::{acls, plan, topics};
@@ -109,9 +111,11 @@ fn no_topics(proposed: &Mirror) -> Result<Problem, Problem> {
     Err(Problem::fault("no_topics", text, remedy))
 }
 
-/// Names all missing rights at once. Returns the notes on omitted configs.
+/// Names all missing rights at once. Returns the notes on omitted configs and targets. `all` is
+/// sorted.
 async fn rights(source: &Peer, cluster: &Cluster, all: &[&str]) -> Result<Vec<Problem>, Problem> {
     let (mut unread, mut undescribed, mut omitted) = (Vec::new(), Vec::new(), BTreeMap::new());
+    let mut notes = Vec::new();
     let each = Vec::from_iter(all.chunks(BATCH).map(|some| unreadable(source, cluster, some)));
     for found in concurrently(each).await {
         unread.extend(found?);
@@ -124,6 +128,9 @@ async fn rights(source: &Peer, cluster: &Cluster, all: &[&str]) -> Result<Vec<Pr
                     let copy = Local { topic: name, own: none, defaults: none };
                     let (_, configs) = plan::configs::of_topic(&found, copy);
                     omitted.insert(name.to_owned(), configs);
+                    let target = target_in(&found.values);
+                    let absent = target.filter(|target| all.binary_search(target).is_err());
+                    notes.extend(absent.map(|target| schedules::without_target(name, target)));
                 }
                 Err(ErrorCode::TopicAuthorizationFailed) => undescribed.push(name.to_owned()),
                 Err(ErrorCode::UnknownTopicOrPartition) => {}
@@ -152,7 +159,9 @@ async fn rights(source: &Peer, cluster: &Cluster, all: &[&str]) -> Result<Vec<Pr
     match missing.pop() {
         Some(last) => Err(Problem { problem, ..last }),
         None => {
-            Ok(topics::omissions(&omitted).into_iter().take(LISTED_MAX).map(|it| it.1).collect())
+            notes.truncate(LISTED_MAX);
+            notes.extend(topics::omissions(&omitted).into_iter().take(LISTED_MAX).map(|it| it.1));
+            Ok(notes)
         }
     }
 }

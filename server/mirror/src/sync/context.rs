@@ -5,6 +5,7 @@ use std::sync::Mutex;
 
 use corelog_client::nonblocking::Broker;
 use corelog_metadata::mirror::ADOPTED;
+use corelog_metadata::schedule::target_in;
 use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
 use corelog_wire::text::Str;
 
@@ -56,6 +57,16 @@ impl Context<'_> {
     /// Reports a failure, and lets the round go on.
     pub(super) fn tolerate<T>(&self, subject: &str, result: Result<T, Problem>) -> Option<T> {
         result.map_err(|problem| self.report(subject, problem)).ok()
+    }
+
+    /// The target of a mirrored holding topic.
+    pub(super) fn target(&self, topic: &str) -> Option<&str> {
+        target_in(&self.work.topics.get(topic)?.configs)
+    }
+
+    /// Whether the round promotes the topic or its target.
+    pub(super) fn promotes_schedule(&self, topic: &str) -> bool {
+        [Some(topic), self.target(topic)].into_iter().flatten().any(|it| self.promoted.contains(it))
     }
 
     pub(super) fn place(&self, key: Key<'_>) -> Place {

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use corelog_client::nonblocking::Broker;
+use corelog_metadata::schedule;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::list_groups::ListedGroup;
 use corelog_wire::text::Str;
@@ -24,6 +25,7 @@ use super::peer::{concurrently, lock};
 use super::plan::baselines::Baselines;
 use super::plan::offsets::{Key, Limits, Obstacle, Position, follow};
 use super::plan::readings::{Bounds, Reading, Readings, held};
+use super::plan::schedules;
 use super::{bounds, deletions, members, queues, unlisted};
 use crate::report::Problem;
 
@@ -284,7 +286,9 @@ impl<'a> Groups<'a> {
             }
             let local = copy.positions.get(&key).map_or(-1, |it| it.offset);
             let has_epoch = copy.with_epoch.contains(&key);
-            if baseline.keeps(self.context.place(key), source.offset, local, has_epoch) {
+            let stays = baseline.keeps(self.context.place(key), source.offset, local, has_epoch);
+            // No scheduler runs for a mirrored topic.
+            if stays && group != schedule::GROUP {
                 ahead.insert(key);
             }
         }
@@ -306,6 +310,9 @@ impl<'a> Groups<'a> {
         source: &Position,
         local: Option<&Position>,
     ) -> Option<Position> {
+        if group == schedule::GROUP {
+            return self.progress(key, source, local);
+        }
         let released = self.readings.released(group, self.context.place(key));
         if [released, local].contains(&Some(source)) || self.context.promoted.contains(key.0) {
             return Some(source.clone());
@@ -315,6 +322,31 @@ impl<'a> Groups<'a> {
         let due = held(source, released, local, start);
         self.has_held.fetch_or(due.as_ref() != Some(source), Ordering::Relaxed);
         due
+    }
+
+    /// The same for a scheduler. Its progress stands still once the target's copy does, since what
+    /// the source sends from then on does not get here.
+    fn progress(
+        &self,
+        key: Key<'a>,
+        source: &Position,
+        local: Option<&Position>,
+    ) -> Option<Position> {
+        let Context { work, followed, .. } = self.context;
+        let has_stopped = |target: &str| {
+            work.sealed.contains_key(target)
+                || work.topics.contains_key(target) && !followed.contains(target)
+        };
+        if self.context.target(key.0).is_some_and(has_stopped) {
+            return local.cloned();
+        }
+        if self.context.promotes_schedule(key.0) {
+            return Some(source.clone());
+        }
+        let released = self.readings.released(schedule::GROUP, self.context.place(key));
+        let due = schedules::held(source, released, local);
+        self.has_held.fetch_or(due != Some(source), Ordering::Relaxed);
+        due.cloned()
     }
 
     async fn write_group(
@@ -344,6 +376,8 @@ impl<'a> Groups<'a> {
             let renews = renews && lock(self.baselines).of(group).is_loaded(context.place(key));
             let local = copy.positions.get(&key);
             let Some(due) = self.due(group, key, source, local).await else { continue };
+            let limit =
+                if **group == *schedule::GROUP { schedules::limit(&due, limit) } else { limit };
             let (wanted, obstacle) = follow(&due, local, limit, renews);
             let topic_id = Uuid(context.work.topics[key.0].id);
             commits.extend(wanted.map(|position| Commit { key, topic_id, position }));

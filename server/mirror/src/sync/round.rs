@@ -1,6 +1,6 @@
 //! One round of the sync, and what it leaves for the next.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::time::Duration;
 
@@ -30,6 +30,8 @@ pub(super) struct Outcome {
     /// When the latest offsets were read whose output the copies have.
     pub(super) released_at: Option<Instant>,
     pub(super) acls: usize,
+    /// The holding topics that are not paused at the source, each with its target.
+    pub(super) sending: BTreeMap<String, String>,
     /// Whether no request has failed.
     pub(super) is_complete: bool,
     pub(super) has_new_topics: bool,
@@ -75,7 +77,17 @@ impl Rounds {
         let is_complete = !problems.list().iter().any(|(_, problem)| has_failed(&problem.kind));
         let (groups, held_since) = (groups.count, groups.held_since.map(Instant::from_std));
         let released_at = self.readings.released_at().map(Instant::from_std);
-        Ok(Outcome { problems, groups, held_since, released_at, acls, is_complete, has_new_topics })
+        let sending = self.topics.sending.clone();
+        Ok(Outcome {
+            problems,
+            groups,
+            held_since,
+            released_at,
+            acls,
+            sending,
+            is_complete,
+            has_new_topics,
+        })
     }
 }
 

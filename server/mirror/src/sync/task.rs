@@ -183,6 +183,7 @@ impl Task {
             Ok(outcome) => {
                 latest.report.groups = outcome.groups as u64;
                 latest.report.acls = outcome.acls as u64;
+                latest.report.sending.clone_from(&outcome.sending);
                 let synced = outcome.held_since.unwrap_or(began);
                 latest.completed = outcome.is_complete.then_some(synced).or(latest.completed);
                 let released = outcome.held_since.map_or(Some(began), |_| outcome.released_at);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use corelog_metadata::mirror::{NAME, SEALED, SOURCE};
+use corelog_metadata::schedule::target_in;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::create_partitions::{CreatePartitionsRequest, CreatePartitionsTopic};
 use corelog_wire::messages::create_topics::{
@@ -13,7 +14,8 @@ use super::configs::{self, BATCH, TOPIC};
 use super::context::{Context, DEFAULT_REPLICAS};
 use super::peer::{Peer, denied};
 use super::plan;
-use super::plan::configs::{Changes, ESSENTIAL, Local, POLICY, decides_deletion};
+use super::plan::configs::{Changes, Described, ESSENTIAL, Local, POLICY, decides_deletion};
+use super::plan::schedules;
 use super::plan::topics::{Writer, writer};
 use super::problems::{names, quoted};
 use crate::report::Problem;
@@ -32,6 +34,8 @@ pub(super) struct Topics {
     /// By topic, from its last comparison.
     omitted: BTreeMap<String, Vec<String>>,
     problems: BTreeMap<String, Vec<Problem>>,
+    /// The holding topics that are not paused at the source, each with its target.
+    pub(super) sending: BTreeMap<String, String>,
 }
 
 impl Topics {
@@ -39,6 +43,7 @@ impl Topics {
     pub(super) async fn sync(&mut self, context: &Context<'_>) -> bool {
         self.omitted.retain(|topic, _| context.followed.contains(topic.as_str()));
         self.problems.retain(|topic, _| context.followed.contains(topic.as_str()));
+        self.sending.retain(|topic, _| context.followed.contains(topic.as_str()));
         let created = context.tolerate("new topics", self.add(context).await);
         context.tolerate("partitions", grow(context).await);
         context.tolerate("configs", self.configure(context).await);
@@ -73,7 +78,8 @@ impl Topics {
     }
 
     async fn configure(&mut self, context: &Context<'_>) -> Result<(), Problem> {
-        let mut due = Vec::from_iter(context.followed.intersection(&context.promoted).copied());
+        let mut due = Vec::from_iter(context.followed.iter().copied());
+        due.retain(|topic| context.promotes_schedule(topic));
         if !context.promotes() {
             let first = if self.turn < context.followed.len() { self.turn } else { 0 };
             due.extend(context.followed.iter().skip(first).take(COMPARED_MAX));
@@ -111,7 +117,7 @@ impl Topics {
             match found {
                 Ok(mut source) => {
                     source.defaults.clone_from(&defaults);
-                    let (changes, mut omitted) =
+                    let (mut changes, mut omitted) =
                         plan::configs::of_topic(&source, local(context, name));
                     let decides =
                         |one: &mut String| one.split('=').next().is_some_and(decides_deletion);
@@ -124,6 +130,7 @@ impl Topics {
                     });
                     self.problems.insert(name.to_owned(), refused.collect());
                     self.omitted.insert(name.to_owned(), omitted);
+                    changes.extend(self.schedule(context, name, &source));
                     planned.insert(name, changes);
                 }
                 Err(code) => {
@@ -133,6 +140,31 @@ impl Topics {
             }
         }
         Ok(planned)
+    }
+
+    /// The changes of a topic's scheduled delivery. Also reports what stands in a promotion's way.
+    fn schedule(&mut self, context: &Context<'_>, name: &str, source: &Described) -> Changes {
+        let target = target_in(&source.values);
+        let is_mirrored = target.is_some_and(|target| context.work.topics.contains_key(target));
+        self.sending.remove(name);
+        if let Some(target) = target {
+            let promotes = |topic: &str| context.promoted.contains(topic);
+            if !schedules::is_paused(source) {
+                self.sending.insert(name.to_owned(), target.to_owned());
+                if promotes(name) || promotes(target) {
+                    context.report(name, Problem::sending(name, &context.work.mirror.bootstrap));
+                }
+            }
+            if is_mirrored && promotes(name) && !promotes(target) {
+                context.report(name, schedules::before_target(name, target));
+            }
+            // A new topic's target may be created in this very round.
+            if !is_mirrored && context.followed.contains(name) {
+                let note = schedules::without_target(name, target);
+                self.problems.entry(name.to_owned()).or_default().push(note);
+            }
+        }
+        schedules::changes(source, local(context, name).own, is_mirrored)
     }
 }
 

@@ -5,6 +5,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use corelog_client::nonblocking::Broker;
+use corelog_metadata::schedule;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
 use corelog_wire::text::Str;
@@ -18,15 +19,17 @@ use super::plan::topics::broker;
 use super::problems::quoted;
 use crate::report::Problem;
 
-/// The named groups, and the local ones that have had offsets from the source, by their
-/// coordinators there. Those in `synced` are left out.
+/// The named groups, the schedulers' one, and the local ones that have had offsets from the source,
+/// by their coordinators there. Those in `synced` are left out.
 pub(super) async fn find(
     marks: Marks<'_, '_>,
     synced: &BTreeSet<(Kind, Str)>,
 ) -> HashMap<(Broker, Kind), Vec<Str>> {
     let context = marks.context;
-    let named =
-        context.work.mirror.groups.iter().map(|group| (Kind::Group, Str::from(group.as_str())));
+    let has_schedules = context.followed.iter().any(|topic| context.target(topic).is_some());
+    let named = context.work.mirror.groups.iter().map(String::as_str);
+    let named = named.chain(has_schedules.then_some(schedule::GROUP));
+    let named = named.map(|group| (Kind::Group, Str::from(group)));
     let mut groups = BTreeSet::from_iter(named.filter(|one| !synced.contains(one)));
     for broker in &context.local_cluster.brokers {
         let at = Coordinator { peer: context.local, broker };

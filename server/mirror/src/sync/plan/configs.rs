@@ -6,6 +6,7 @@ use corelog_config::mirror::FAILOVERS;
 use corelog_config::topic::accepts;
 use corelog_metadata::metadata::protection::PROTECTION;
 use corelog_metadata::mirror::SOURCE;
+use corelog_metadata::schedule::{GRACE_MS, MAX_DELAY_MS, PAUSED, TARGET};
 
 use crate::copy::needs_config;
 
@@ -48,6 +49,9 @@ const RARE: [&str; 8] = [
     PROTECTION,
 ];
 
+/// Those of a holding topic, which `schedules` copies. A copy gets its pause before its target.
+pub(crate) const DELIVERY: [&str; 4] = [PAUSED, GRACE_MS, MAX_DELAY_MS, TARGET];
+
 /// Configs to set, or without a value to delete.
 pub(crate) type Changes = Vec<(String, Option<String>)>;
 
@@ -73,7 +77,7 @@ impl Described {
 
 /// Whether a copy with another value could delete records that the source keeps.
 pub(crate) fn decides_deletion(name: &str) -> bool {
-    ESSENTIAL.contains(&name) || matches!(name, "delete.retention.ms" | LAG_MIN)
+    ESSENTIAL.contains(&name) || matches!(name, "delete.retention.ms" | LAG_MIN | TARGET)
 }
 
 /// Those of one broker's defaults that all `brokers` have. A broker whose defaults are not known
@@ -128,7 +132,8 @@ impl Local<'_> {
     }
 }
 
-/// The changes for a topic, and each omitted config as `NAME=VALUE`.
+/// The changes for a topic, and each omitted config as `NAME=VALUE`. That leaves out
+/// [`DELIVERY`].
 pub(crate) fn of_topic(source: &Described, copy: Local<'_>) -> (Changes, Vec<String>) {
     let local = copy.own;
     let is_set = |name: &&str| source.own.contains(*name) || local.contains_key(*name);
@@ -152,6 +157,7 @@ pub(crate) fn of_topic(source: &Described, copy: Local<'_>) -> (Changes, Vec<Str
     for name in &source.own {
         let is_handled = copied.contains(name.as_str())
             || name == DIFFERENCE
+            || DELIVERY.contains(&name.as_str())
             || name.starts_with("mirror.")
             || name.ends_with(".throttled.replicas")
             || local.contains_key(name);

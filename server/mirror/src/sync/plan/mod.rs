@@ -5,6 +5,7 @@ pub(super) mod baselines;
 pub(super) mod configs;
 pub(super) mod offsets;
 pub(super) mod readings;
+pub(super) mod schedules;
 pub(super) mod topics;
 
 #[cfg(test)]

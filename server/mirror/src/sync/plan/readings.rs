@@ -7,6 +7,8 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use corelog_metadata::schedule;
+
 use super::baselines::Place;
 use super::offsets::Position;
 use crate::report::Problem;
@@ -50,10 +52,11 @@ impl Waiting {
 impl Readings {
     /// Takes a reading that began `at`. Returns whether it has offsets that have to wait.
     pub(crate) fn read(&mut self, reading: &Reading, at: Instant) -> bool {
-        // After a rewind the group writes its output again.
+        // After a rewind the group writes its output again. A scheduler's lower offset may come
+        // with a later progress, which has to wait.
         let waiting = self.waiting.iter_mut().map(|one| &mut one.reading);
         for earlier in waiting.chain([&mut self.released]) {
-            for (group, positions) in reading {
+            for (group, positions) in reading.iter().filter(|(id, _)| *id != schedule::GROUP) {
                 let Some(known) = earlier.get_mut(group) else { continue };
                 for (place, position) in positions {
                     if let Some(known) =
@@ -199,6 +202,21 @@ mod tests {
                     readings.note(|_| true).is_some_and(|it| it.problem.contains("0 of `out`"));
                 assert_eq!(is_named, released != offset, "{rounds:?}");
             }
+        }
+    }
+
+    #[test]
+    fn a_schedulers_progress_waits_also_if_its_offset_does_not_rise() {
+        for offset in [5, 2] {
+            let (mut readings, now) = (Readings::default(), Instant::now());
+            let new = Position { offset, metadata: "new".to_owned() };
+            for (position, end) in [(at(5), 10), (new, 20)] {
+                let reading = Reading::from([(schedule::GROUP.into(), [(AT, position)].into())]);
+                assert!(readings.read(&reading, now));
+                readings.hold(reading, now, output(end));
+                readings.release(output(10));
+            }
+            assert_eq!(readings.released(schedule::GROUP, AT), Some(&at(5)));
         }
     }
 

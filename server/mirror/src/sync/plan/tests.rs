@@ -14,7 +14,7 @@ use crate::assignment::MirroredTopic;
 use crate::report::{CopyState, PartitionReport};
 
 /// From `NAME=VALUE` pairs, with `!` before those that the resource sets itself.
-fn described(text: &str) -> Described {
+pub(super) fn described(text: &str) -> Described {
     let mut all = Described::default();
     for (name, value) in text.split_whitespace().filter_map(|pair| pair.split_once('=')) {
         all.own.extend(name.strip_prefix('!').map(str::to_owned));
@@ -23,7 +23,7 @@ fn described(text: &str) -> Described {
     all
 }
 
-fn shown(changes: &Changes) -> String {
+pub(super) fn shown(changes: &Changes) -> String {
     let pairs = changes.iter().map(|(name, to)| format!("{name}={}", to.as_deref().unwrap_or("-")));
     Vec::from_iter(pairs).join(" ")
 }
@@ -73,6 +73,7 @@ fn effective_configs_are_translated_and_the_others_listed() {
             "max.compaction.lag.ms=1",
         ),
         ("!remote.storage.enable=true !mirror.name=m", "", "", "remote.storage.enable=true"),
+        ("!delivery.target.topic=t !delivery.paused=true", "", "", ""),
         ("!local.retention.ms=5", "", "", "local.retention.ms=5"),
         ("!remote.storage.enable=false", "remote.storage.enable=true", "", ""),
         ("!min.insync.replicas=2", "min.insync.replicas=1", "", ""),

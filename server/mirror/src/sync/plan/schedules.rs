@@ -1,0 +1,129 @@
+//! Which configs and which progress the copy of a holding topic gets, and when it may be promoted.
+
+use std::collections::BTreeMap;
+
+use corelog_client::shell;
+use corelog_metadata::schedule::{PAUSED, target_in};
+
+use super::configs::{Changes, DELIVERY, Described};
+use super::offsets::{Obstacle, Position};
+use crate::report::Problem;
+use crate::sync::problems::quoted;
+
+pub(crate) fn is_paused(source: &Described) -> bool {
+    source.get(PAUSED).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+}
+
+/// The changes for a copy that sets the configs `own`. A scheduler writes with its node's rights,
+/// so the source may direct it only to a topic that the source writes anyway: a mirrored one.
+pub(crate) fn changes(
+    source: &Described,
+    own: &BTreeMap<String, String>,
+    is_target_mirrored: bool,
+) -> Changes {
+    let must_pause = target_in(&source.values).is_some() && !is_target_mirrored;
+    let changes = DELIVERY.into_iter().filter_map(|name| {
+        let wanted = match name {
+            PAUSED if must_pause => Some("true"),
+            _ => source.get(name).filter(|_| source.own.contains(name)),
+        };
+        let differs = own.get(name).map(String::as_str) != wanted;
+        differs.then(|| (name.to_owned(), wanted.map(str::to_owned)))
+    });
+    changes.collect()
+}
+
+/// The note on a holding topic whose target the mirror does not copy.
+pub(crate) fn without_target(topic: &str, target: &str) -> Problem {
+    let text = format!(
+        "holding topic {} is mirrored without its target {}, so its copy is paused, and what the \
+         source sends does not get here",
+        quoted(topic),
+        quoted(target)
+    );
+    let resume = shell::command("topic alter", topic, &format!("--config {PAUSED}=false"));
+    let remedy = format!(
+        "mirror both topics; or after the seal, check the local topic of that name and run \
+         `{resume}`"
+    );
+    Problem::note("target_omitted", text, remedy)
+}
+
+/// The fault of a promotion that leaves a mirrored target behind. If that failed over later, it
+/// could lack records that the exact progress counts as sent.
+pub(crate) fn before_target(topic: &str, target: &str) -> Problem {
+    let (topic, target) = (quoted(topic), quoted(target));
+    let text = format!("holding topic {topic} would be promoted before its target {target}");
+    Problem::fault("target_behind", text, "name both topics in --topics")
+}
+
+/// A progress cannot be capped like an offset, since its metadata say what was sent.
+pub(crate) fn limit(progress: &Position, limit: Result<i64, Obstacle>) -> Result<i64, Obstacle> {
+    let (offset, end) = (progress.offset, limit?);
+    if offset > end { Err(Obstacle::Capped { offset, end }) } else { Ok(end) }
+}
+
+/// The progress of a copy outside a promotion. Its metadata change while its offset stays, so only
+/// a whole position that was released will do. Without any, nothing counts as sent.
+pub(crate) fn held<'a>(
+    source: &Position,
+    released: Option<&'a Position>,
+    local: Option<&'a Position>,
+) -> Option<&'a Position> {
+    // The round of a promotion has been ahead of the readings.
+    local.filter(|local| *local == source).or(released).or(local)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::offsets::follow;
+    use super::super::tests::{described, shown};
+    use super::*;
+
+    fn at(offset: i64, metadata: &str) -> Position {
+        Position { offset, metadata: metadata.to_owned() }
+    }
+
+    #[test]
+    fn a_copy_has_the_sources_configs_but_sends_only_to_a_mirrored_target() {
+        let expand = |text: &str| text.replace('~', "delivery.");
+        // The source's configs, the copy's, whether the target is mirrored, and the changes.
+        for (source, own, is_mirrored, expected) in [
+            ("!~target.topic=t ~paused=false ~grace.ms=7", "", true, "~target.topic=t"),
+            ("!~target.topic=t !~paused=true", "~target.topic=t", true, "~paused=true"),
+            ("!~target.topic=t ~paused=false", "~target.topic=t ~paused=true", true, "~paused=-"),
+            ("!~target.topic=t !~grace.ms=9", "~target.topic=t", true, "~grace.ms=9"),
+            ("!~target.topic=u !~paused=false", "", false, "~paused=true ~target.topic=u"),
+            ("!~target.topic=u", "~target.topic=u ~paused=true", false, ""),
+            ("retention.ms=5", "~target.topic=t", false, "~target.topic=-"),
+            ("retention.ms=5", "", false, ""),
+        ] {
+            let own = described(&expand(own)).values;
+            let found = changes(&described(&expand(source)), &own, is_mirrored);
+            assert_eq!(shown(&found), expand(expected), "{source}");
+        }
+    }
+
+    #[test]
+    fn a_progress_waits_as_a_whole() {
+        let (old, newer, source) = (at(3, "old"), at(3, "newer"), at(3, "source"));
+        for (released, local, expected) in [
+            (None, None, None),
+            (None, Some(&old), Some(&old)),
+            (Some(&newer), Some(&old), Some(&newer)),
+            (Some(&source), Some(&old), Some(&source)),
+            (Some(&newer), Some(&source), Some(&source)),
+        ] {
+            assert_eq!(held(&source, released, local), expected);
+        }
+    }
+
+    #[test]
+    fn a_progress_beyond_the_copy_is_not_committed() {
+        let (local, due) = (at(1, "old"), at(5, "new"));
+        for (end, expected) in [(5, Some(&due)), (4, None)] {
+            let (wanted, obstacle) = follow(&due, Some(&local), limit(&due, Ok(end)), false);
+            assert_eq!((wanted.as_ref(), obstacle.is_none()), (expected, expected.is_some()));
+        }
+    }
+}
