@@ -18,6 +18,8 @@ pub(crate) struct ChangeBatch {
     author: Author,
     /// A mirror or a restore repeats what was done elsewhere, so it is only logged.
     is_copier: bool,
+    /// The scheduler applies a holding topic's retention, which is not even logged.
+    is_scheduler: bool,
     changes: Vec<Change>,
     bytes: usize,
     /// The kind of the changes that had no room, and their number.
@@ -28,12 +30,20 @@ impl ChangeBatch {
     pub(crate) fn new(call: &Call) -> ChangeBatch {
         let (access, is_copier) = (call.access(), is_copier(call));
         let author = access.author(&call.client_id);
-        ChangeBatch { access, author, is_copier, changes: Vec::new(), bytes: 0, omitted: None }
+        ChangeBatch {
+            access,
+            author,
+            is_copier,
+            is_scheduler: call.is_scheduler(),
+            changes: Vec::new(),
+            bytes: 0,
+            omitted: None,
+        }
     }
 
     /// Whether the list will get further changes, so that their old values are worth looking up.
     pub(crate) fn is_listed(&self) -> bool {
-        !self.is_copier && self.bytes < BYTES
+        !self.is_copier && !self.is_scheduler && self.bytes < BYTES
     }
 
     pub(crate) fn push(&mut self, change: Change) {
@@ -42,14 +52,16 @@ impl ChangeBatch {
             return self.changes.push(change);
         }
         self.log(&change);
-        if !self.is_copier {
+        if !self.is_copier && !self.is_scheduler {
             self.omitted.get_or_insert((change.kind, 0)).1 += 1;
         }
     }
 
     /// Writes a change only to the audit log.
     pub(crate) fn log(&self, change: &Change) {
-        self.access.log_change(&self.author, change);
+        if !self.is_scheduler {
+            self.access.log_change(&self.author, change);
+        }
     }
 
     pub(crate) async fn record(mut self, call: &Call) {

@@ -10,6 +10,7 @@ use corelog_core::metadata::protection::PROTECTION;
 use corelog_wire::error_code::ErrorCode;
 
 use crate::mirror_rules::is_mirror_config;
+use crate::schedule_rules::is_delivery_config;
 use crate::translate::ApiError;
 
 /// Changes of a resource's settings.
@@ -64,10 +65,12 @@ pub(crate) fn after(
     match changes {
         Changes::Some(changes) => alteration::apply(find, from, changes)
             .map_err(|error| ApiError::new(ErrorCode::InvalidConfig, error.to_string())),
-        // A tool that knows no mirrors must not end one, nor lift a protection by omitting it.
+        // A tool that omits what it does not know must end no mirror, protection or schedule.
         Changes::All(configs) => {
             let mut kept = BTreeMap::clone(from);
-            kept.retain(|name, _| is_mirror_config(name) || name == PROTECTION);
+            kept.retain(|name, _| {
+                is_mirror_config(name) || is_delivery_config(name) || name == PROTECTION
+            });
             Ok(kept.into_iter().chain(configs.iter().cloned()).collect())
         }
     }

@@ -30,6 +30,7 @@ use crate::limits::{Limit, LogLimit};
 use crate::logger_configs;
 use crate::mirror_rules::{check_alteration, check_forwarded};
 use crate::protection;
+use crate::schedule_rules;
 use crate::tiering_rules;
 use crate::translate::{self, ApiError, invalid_request};
 use corelog_config::broker::Config;
@@ -296,6 +297,7 @@ async fn attempt(
         broker.shard.yield_if_needed().await;
         let wanted = alteration(call, &image, resource).await;
         let wanted = wanted.and_then(|wanted| check_alteration(call, &image, wanted));
+        let wanted = wanted.and_then(|wanted| schedule_rules::check_alteration(call, wanted));
         match protection::configs::check(call, wanted).await {
             Ok(alteration) => {
                 places.push(place);

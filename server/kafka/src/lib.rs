@@ -66,6 +66,7 @@ mod remedy;
 mod replica_id;
 mod response;
 mod restore;
+mod schedule_rules;
 mod schema_index;
 mod security_changes;
 mod security_upkeep;

@@ -28,6 +28,9 @@ pub(crate) trait Sender: LogLimit {
 
     /// Checks Alter and AlterConfigs on the cluster.
     fn check_mirror_rights(&self) -> Result<(), ApiError>;
+
+    /// Checks Read on a holding topic and Write on its new target.
+    fn check_target_rights(&self, topic: &str, target: &str) -> Result<(), ApiError>;
 }
 
 fn violation(why: String) -> ApiError {

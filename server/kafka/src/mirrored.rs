@@ -20,4 +20,8 @@ impl Sender for Call {
     fn check_mirror_rights(&self) -> Result<(), ApiError> {
         self.access().check_mirror_rights()
     }
+
+    fn check_target_rights(&self, topic: &str, target: &str) -> Result<(), ApiError> {
+        self.access().check_target_rights(topic, target)
+    }
 }

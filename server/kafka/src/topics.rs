@@ -45,7 +45,8 @@ impl KnownTopic {
 
     /// The rules for batches of requests of this Produce version.
     pub(crate) fn rules(&self, produce_version: i16) -> Rules {
-        let compacted = matches!(self.config.cleanup, Cleanup::Compact | Cleanup::CompactAndDelete);
+        let compacted = matches!(self.config.cleanup, Cleanup::Compact | Cleanup::CompactAndDelete)
+            && self.config.holding.is_none();
         Rules {
             max_batch_bytes: self.config.max_message_bytes as usize,
             max_record_bytes: self.config.max_record_bytes as usize,

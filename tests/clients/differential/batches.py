@@ -11,8 +11,8 @@ GZIP, APPEND_TIME, TRANSACTIONAL, CONTROL = 1, 8, 16, 32
 
 
 def batch(values=(b"a", b"b"), *, key=b"k", at=NOW, attributes=0, producer=(-1, -1), sequence=-1,
-          count=None, offset=0, magic=2):
-    records = b"".join(record(index, key, value) for index, value in enumerate(values))
+          count=None, offset=0, magic=2, headers=()):
+    records = b"".join(record(index, key, value, headers) for index, value in enumerate(values))
     if attributes & 7 == GZIP:
         records = gzip.compress(records, mtime=0)
     last = len(values) - 1
@@ -21,9 +21,10 @@ def batch(values=(b"a", b"b"), *, key=b"k", at=NOW, attributes=0, producer=(-1, 
     return struct.pack(">qiibI", offset, len(body) + 9, -1, magic, crc32c(body)) + body
 
 
-def record(index, key, value):
+def record(index, key, value, headers=()):
     parts = (b"\1" if part is None else varint(2 * len(part)) + part for part in (key, value))
-    body = b"\0" + varint(2 * index) * 2 + b"".join(parts) + b"\0"
+    body = b"\0" + varint(2 * index) * 2 + b"".join(parts) + varint(2 * len(headers))
+    body += b"".join(varint(2 * len(part)) + part for header in headers for part in header)
     return varint(2 * len(body)) + body
 
 

@@ -12,7 +12,7 @@ use corelog_core::metadata::record::BrokerId;
 use corelog_core::quorum::admin::controller_features;
 use corelog_core::quorum::migration::{Election, OFFSET_LEAP};
 use corelog_core::settings::controller::CORELOG_VERSION;
-use corelog_core::tiered;
+use corelog_core::{schedule, tiered};
 
 use super::target::{PROTOCOLS, Target};
 use crate::refusal::Refusal;
@@ -138,7 +138,7 @@ impl Facts<'_> {
             let fact = format!("broker {} does not support {KRAFT_VERSION} 1", broker.id.0);
             Refusal::new(fact, "upgrade or decommission it")
         });
-        let of_apache = [self.mirror(), self.tiering(), self.minimum()];
+        let of_apache = [self.mirror(), self.tiering(), self.holding(), self.minimum()];
         unsupported.chain(old).chain(of_apache.into_iter().flatten()).collect()
     }
 
@@ -165,6 +165,15 @@ impl Facts<'_> {
             format!("the topic {} is tiered, which needs Corelog's controllers", topic.name),
             "copy the records that you need to a local topic; then set remote.storage.enable=false \
              and remote.log.delete.on.disable=true, which deletes the remote records",
+        ))
+    }
+
+    /// Apache's controllers would admit brokers whose retention deletes waiting records.
+    fn holding(&self) -> Option<Refusal> {
+        let topic = schedule::any_holding(self.image()).filter(|_| !self.target.is_corelog())?;
+        Some(Refusal::new(
+            format!("the topic {topic} is a holding topic, which needs Corelog's controllers"),
+            format!("let its records be sent, and then unset its {}", schedule::TARGET),
         ))
     }
 

@@ -36,7 +36,9 @@ impl Handler for AddPartitionsToTxnRequest {
             let missing = Missing::Added { raises_epoch: false };
             let topics = self.v3_and_below_topics;
             let (id, knows_fenced) = (producer.transactional_id, version >= FENCED_FROM);
-            let codes = match call.allows(Operation::Write, ResourceType::TransactionalId, id) {
+            let is_allowed = call.check_transactional_id(id).is_ok()
+                && call.allows(Operation::Write, ResourceType::TransactionalId, id);
+            let codes = match is_allowed {
                 true => add(&call, producer, &topics, missing, knows_fenced).await.await,
                 false => {
                     let count = topics.iter().map(|topic| topic.partitions.len()).sum();

@@ -88,7 +88,7 @@ async fn alter(
         broker.shard.yield_if_needed().await;
         let response = topic_response(call, wanted, topic, &failures).await;
         let is_set = response.partitions.iter().any(|one| one.error_code == ErrorCode::None);
-        if is_set && !offset_changes::is_restore(call) {
+        if is_set && !call.is_restore() {
             let (group, topic) = (("share group", group), &*wanted.topic_name);
             let fields = changed(call, wanted, &response, &old).await;
             offset_changes::push(&mut batch, Action::Altered, group, topic, fields);

@@ -28,6 +28,7 @@ use crate::cost::{Cost, ExtraMemory};
 use crate::limits::LogLimit;
 use crate::mirror_rules::{self, Sender};
 use crate::quotas::mutations::Mutations;
+use crate::schedule_rules;
 use crate::tiering_rules;
 use crate::topic_creation;
 use crate::translate::{self, ApiError};
@@ -136,7 +137,8 @@ pub(crate) fn check(
     let named = names.get(&wanted.name) == Some(&1) && name::check(&wanted.name).is_ok();
     let exists = image.topic(&wanted.name).is_some();
     let checked = check_configs(call, config, wanted)
-        .and_then(|valid| tiering_rules::check(config, image, &wanted.name, valid.tiering));
+        .and_then(|valid| tiering_rules::check(config, image, &wanted.name, valid.tiering))
+        .and_then(|()| schedule_rules::check_creation(call, wanted));
     match checked.and_then(|()| mirror_rules::check_creation(call, image, wanted)) {
         // Kafka reports that a topic exists before it reports invalid settings. The controller
         // is not asked, since the topic could be deleted by then.

@@ -18,7 +18,7 @@ use crate::broker::{AT_ONCE, Broker};
 use crate::call::Call;
 use crate::change_batch::ChangeBatch;
 use crate::offset_changes::OldOffsets;
-use crate::{groups, mirror_rules, translate};
+use crate::{groups, translate};
 
 impl Handler for DeleteGroupsRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
@@ -32,7 +32,7 @@ impl Handler for DeleteGroupsRequest {
             for name in names {
                 broker.shard.yield_if_needed().await;
                 let is_allowed = access.allows(Operation::Delete, ResourceType::Group, name)
-                    && mirror_rules::check_group(&call, name).is_ok();
+                    && call.check_group(name).is_ok();
                 let mut old = OldOffsets::default();
                 if is_allowed && batch.is_listed() && kept < OldOffsets::MOST {
                     old = OldOffsets::all(broker, name).await;

@@ -6,6 +6,7 @@ use corelog_core::id::Offset;
 use corelog_core::io::request::{DeletedRange, Deletion};
 use corelog_core::log::ReadError;
 use corelog_core::mirror::{RESTORE, mirror_of};
+use corelog_core::schedule::target_of;
 use corelog_drive::{Answer, Close};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_records::{
@@ -91,6 +92,7 @@ async fn draft(call: &Call, request: &DeleteRecordsRequest) -> (DeleteRecordsDra
             };
             if matches!(deletion, Ok(Deletion { range: DeletedRange::Before(_), .. }))
                 && !is_copier
+                && !call.is_scheduler()
                 && keeps_records(broker, &topic.name, &mut holds_schemas).await
             {
                 deletion = Err(ErrorCode::PolicyViolation);
@@ -114,6 +116,7 @@ async fn draft(call: &Call, request: &DeleteRecordsRequest) -> (DeleteRecordsDra
 
 /// What is to be deleted, if clients may: the broker's own topics, and those that are compacted and
 /// nothing else, lose records by themselves alone. Only the copier moves a mirrored log's start.
+/// The scheduler deletes nothing from a topic that has just lost its target.
 fn deletion(
     call: &Call,
     topic: &Str,
@@ -140,6 +143,8 @@ fn deletion(
     }
     let is_allowed = match mirror_of(&topic) {
         Some(_) => is_copier,
+        None if target_of(&topic).is_some() => !is_copier,
+        None if call.is_scheduler() => false,
         None => !is_copier && broker.known_topic(&topic).config.cleanup != Cleanup::Compact,
     };
     if !is_allowed {

@@ -16,7 +16,6 @@ use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 
 use crate::api::Handler;
-use crate::authorization::Access;
 use crate::broker::Broker;
 use crate::call::Call;
 use crate::transactions;
@@ -30,7 +29,7 @@ const FENCED_FROM: i16 = 4;
 
 impl Handler for InitProducerIdRequest {
     async fn handle(self, call: Call) -> Result<Answer, Close> {
-        if let Err(error) = authorize(&call.access(), self.transactional_id.as_deref()) {
+        if let Err(error) = authorize(&call, self.transactional_id.as_deref()) {
             return call.respond(failed(error.code)).await;
         }
         let (id, epoch) = (self.producer_id, self.producer_epoch);
@@ -50,9 +49,13 @@ impl Handler for InitProducerIdRequest {
 }
 
 /// An idempotent producer needs IdempotentWrite, or Write on some topic (KIP-679).
-fn authorize(access: &Access, transactional_id: Option<&str>) -> Result<(), ApiError> {
+fn authorize(call: &Call, transactional_id: Option<&str>) -> Result<(), ApiError> {
+    let access = call.access();
     match transactional_id {
-        Some(id) => access.require(Operation::Write, ResourceType::TransactionalId, id),
+        Some(id) => {
+            call.check_transactional_id(id)?;
+            access.require(Operation::Write, ResourceType::TransactionalId, id)
+        }
         None if access.allows_any(Operation::Write, ResourceType::Topic) => Ok(()),
         None => access.require(Operation::IdempotentWrite, ResourceType::Cluster, CLUSTER),
     }

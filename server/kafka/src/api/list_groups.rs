@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use corelog_core::acl::{Operation, ResourceType};
 use corelog_core::group::request::{GroupError, GroupType, Listing, Reply, Request};
-use corelog_core::mirror;
+use corelog_core::{mirror, schedule};
 use corelog_drive::{Answer, Close};
 use corelog_wire::messages::list_groups::{ListGroupsRequest, ListGroupsResponse, ListedGroup};
 use corelog_wire::text::Str;
@@ -39,9 +39,12 @@ impl Handler for ListGroupsRequest {
         }
         let access = call.access();
         let sees_all = access.allows_cluster_quietly(Operation::Describe);
+        let sees_scheduler = call.sees_scheduler_group();
         let is_visible = move |listing: &Listing| {
             let name = listing.group.as_str();
-            sees_all || access.allows_quietly(Operation::Describe, ResourceType::Group, name)
+            (sees_scheduler || name != schedule::GROUP)
+                && (sees_all
+                    || access.allows_quietly(Operation::Describe, ResourceType::Group, name))
         };
         call.respond_offloaded(move || match error {
             Some(error) => failed(error),

@@ -36,7 +36,7 @@ use crate::produce::refusal::{REJECTION, RefusedBatch};
 use crate::produce::replicated_appends::ReplicatedAppends;
 use crate::produce::schemas::{self, Freshness};
 use crate::produce::transactional_appends::{self, may_write_transaction};
-use crate::produce::{letters, mirrored, oversized};
+use crate::produce::{held, letters, mirrored, oversized};
 use crate::topics::{KnownTopic, ValidatedParts};
 use crate::translate::ApiError;
 use corelog_metrics::shard::Batch;
@@ -242,7 +242,8 @@ fn find_topic(
     if topic.is_internal() && *call.client_id != *ADMIN_CLIENT {
         return Err(ApiError::from(ErrorCode::InvalidTopicException));
     }
-    Ok(call.broker.known_topic(topic))
+    let known = call.broker.known_topic(topic);
+    if known.config.holding.is_some() { held::admit(call, known) } else { Ok(known) }
 }
 
 /// Validates a batch and prepares it for the engine.
@@ -292,6 +293,9 @@ async fn prepare(
         let why = format!("The batch is larger than a segment: segment.bytes is {most}.");
         call.log_limit(Limit::BatchSize, format_args!("partition {name}-{index}: {why}"));
         return Err(ApiError::new(ErrorCode::RecordListTooLarge, why).into());
+    }
+    if let Some(holding) = &topic.config.holding {
+        Box::pin(held::check_times(call, holding, &header, &batch)).await?;
     }
     if let Some(ids) = schema_ids
         // Boxed, so that the future of other topics stays small.

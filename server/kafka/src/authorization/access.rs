@@ -8,6 +8,7 @@ use corelog_core::acl::{
 };
 use corelog_core::group::lookup::Viewer;
 use corelog_core::metadata::Image;
+use corelog_core::schedule::TARGET;
 use corelog_security::principal::Principal;
 use corelog_wire::api::ApiKey;
 use corelog_wire::error_code::ErrorCode;
@@ -82,6 +83,18 @@ impl Access {
         }
         let why = "Changing a mirror.* config needs ALTER and ALTER_CONFIGS on the cluster.";
         Err(ApiError::new(ErrorCode::ClusterAuthorizationFailed, why))
+    }
+
+    /// Checks the rights for a topic's new target, which are the same in every API.
+    pub(crate) fn check_target_rights(&self, topic: &str, target: &str) -> Result<(), ApiError> {
+        let rights = [(Operation::Read, "READ", topic), (Operation::Write, "WRITE", target)];
+        for (operation, word, name) in rights {
+            if !self.decide_audited(operation, ResourceType::Topic, name) {
+                let why = format!("Setting {TARGET} needs {word} on {name}.");
+                return Err(ApiError::new(ErrorCode::TopicAuthorizationFailed, why));
+            }
+        }
+        Ok(())
     }
 
     /// Whether the client may act as a broker, in any API. A denial is not logged.

@@ -6,6 +6,7 @@ mod admin;
 mod audit;
 mod connection;
 mod recording;
+mod reserved;
 mod services;
 mod table;
 #[cfg(test)]
@@ -15,7 +16,6 @@ use corelog_core::acl::{CLUSTER, Operation, ResourceType};
 use corelog_wire::api::Request;
 
 use crate::call::Call;
-use crate::mirror_rules;
 use crate::translate::ApiError;
 pub(crate) use access::Access;
 pub use audit::audit_http_denial;
@@ -38,11 +38,14 @@ impl<R: Request> Denial<R> {
         Some(Denial { resource: |_, _| CLUSTER, refuse })
     }
 
-    /// Checks the rights for the whole request, and that its group is not the reserved one.
+    /// Checks the rights for the whole request, and that it names no reserved id.
     pub(crate) fn check(&self, call: &Call, request: &R) -> Result<(), ApiError> {
         let name_of = |kind| (self.resource)(request, kind);
         if table::row(R::API).request.iter().any(|(_, kind)| *kind == ResourceType::Group) {
-            mirror_rules::check_group(call, name_of(ResourceType::Group))?;
+            call.check_group(name_of(ResourceType::Group))?;
+        }
+        if table::row(R::API).request.contains(&(Operation::Write, ResourceType::TransactionalId)) {
+            call.check_transactional_id(name_of(ResourceType::TransactionalId))?;
         }
         if call.has_authorizer() {
             call.access().check_request(name_of)?;

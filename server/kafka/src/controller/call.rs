@@ -115,6 +115,10 @@ impl Sender for ControllerCall {
     fn check_mirror_rights(&self) -> Result<(), ApiError> {
         self.access().check_mirror_rights()
     }
+
+    fn check_target_rights(&self, topic: &str, target: &str) -> Result<(), ApiError> {
+        self.access().check_target_rights(topic, target)
+    }
 }
 
 impl ControllerCall {

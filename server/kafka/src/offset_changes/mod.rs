@@ -5,19 +5,9 @@ mod resets;
 
 use corelog_core::metadata::changes::{Action, Change, Field, Kind};
 
-use crate::call::Call;
 use crate::change_batch::ChangeBatch;
 pub(crate) use old::OldOffsets;
 pub(crate) use resets::Resets;
-
-/// The client id under which a restore sets the positions of groups in a running cluster.
-const RESTORE: &str = "corelog-restore";
-
-/// Whether a restore has sent the request. It acts with its node's rights, and records the change
-/// itself under the name of its operator.
-pub(crate) fn is_restore(call: &Call) -> bool {
-    call.client.is_node() && *call.client_id == *RESTORE
-}
 
 /// The change that a restore has made in one topic, from each partition with its old and its new
 /// offset. `None` if no offset differs.

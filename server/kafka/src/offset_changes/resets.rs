@@ -115,7 +115,8 @@ impl Resets {
         let (group, sender) = (commit.group.as_str(), Sender::of(&call.client_id));
         let is_member = commit.generation.0 >= 0 || commit.instance.is_some();
         let is_bookmark = sender == Sender::Command && group.ends_with(redrive::SUFFIX);
-        if is_member || is_bookmark || is_copier(call) || super::is_restore(call) {
+        let is_own = || is_copier(call) || call.is_restore() || call.is_scheduler();
+        if is_member || is_bookmark || is_own() {
             return Resets::default();
         }
         let (mut found, mut end, mut kept) = (Vec::new(), 0, 0);

@@ -2,6 +2,7 @@
 
 pub(crate) mod check;
 pub(crate) mod conditional;
+pub(crate) mod held;
 pub(crate) mod letters;
 pub(crate) mod mirrored;
 pub(crate) mod oversized;

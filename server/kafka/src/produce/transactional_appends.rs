@@ -45,6 +45,10 @@ pub(crate) fn decide(
     let Some(first) = producers.next() else { return Vec::new() };
     let is_one = first.0.0 >= 0 && producers.all(|other| other == first);
     let error = match transactional_id {
+        Some(id) if call.check_transactional_id(id).is_err() => ApiError::new(
+            ErrorCode::TransactionalIdAuthorizationFailed,
+            "The transactional id is reserved for the brokers' scheduler; use another.",
+        ),
         Some(id) if is_one => {
             let id = transactions::id(id);
             for append in appends.iter_mut().filter(|one| one.header.is_transactional()) {

@@ -206,7 +206,7 @@ impl Survey<'_> {
                 lists.extend(group::Request::list_on(&listed).map(|more| (coordinator, more)));
                 groups.extend(listed.into_iter().map(|listing| (coordinator, listing)));
             }
-            groups.retain(|(_, it)| !corelog_core::mirror::is_reserved_group(it.group.as_str()));
+            groups.retain(|(_, listing)| !is_own_group(listing.group.as_str()));
             let shared = groups.extract_if(.., |(_, listing)| listing.kind == GroupType::Share);
             self.share_groups.extend(shared.map(|(at, listing)| (shard, at, listing)));
             for some in groups.chunks(GROUPS_AT_ONCE) {
@@ -461,4 +461,9 @@ impl Survey<'_> {
             self.partitions.add((rank == 0 && lag.records > 0, lag.records), lag);
         }
     }
+}
+
+/// Whether the offsets of a group are the notes of mirrors or of the scheduler, and show no lag.
+fn is_own_group(group: &str) -> bool {
+    corelog_core::mirror::is_reserved_group(group) || group == corelog_core::schedule::GROUP
 }

@@ -46,7 +46,7 @@ struct Case {
     has_mirror: bool,
     has_minimum: bool,
     /// That of a topic, in a cluster with a store.
-    tiering: &'static str,
+    config: (&'static str, &'static str),
     logs: usize,
     founder: i32,
     broker: Result<BrokerView, String>,
@@ -66,14 +66,14 @@ impl Case {
         image
             .replay(&Record::FeatureLevel { name: "metadata.version".into(), level: self.level })
             .unwrap();
-        let enable = Record::Config(ConfigRecord {
+        let config = Record::Config(ConfigRecord {
             resource: ConfigResource::Topic,
             resource_name: "t".to_owned(),
-            name: tiered::ENABLE.to_owned(),
-            value: Some(self.tiering.to_owned()),
+            name: self.config.0.to_owned(),
+            value: Some(self.config.1.to_owned()),
         });
         let topic = Record::Topic { name: "t".into(), id: TopicId([7; 16]) };
-        for record in [tiered::config_record(tiered::OWNER, Some("a")), topic, enable] {
+        for record in [tiered::config_record(tiered::OWNER, Some("a")), topic, config] {
             image.replay(&record).unwrap();
         }
         let configs = [
@@ -119,7 +119,8 @@ fn each_precondition_fails_alone() {
         (|it| it.level = 21, "features"),
         (|it| it.has_mirror = true, "features"),
         (|it| it.has_minimum = false, "features"),
-        (|it| it.tiering = "true", "features"),
+        (|it| it.config.1 = "true", "features"),
+        (|it| it.config = (schedule::TARGET, "jobs"), "features"),
         (|it| it.logs = 1, "majority"),
         (|it| (it.logs, it.founder) = (1, 2), ""),
         (|it| (it.port, it.skipped) = (Port::Open, &[2]), "stopped"),
@@ -145,7 +146,7 @@ fn each_precondition_fails_alone() {
             level: 30,
             has_mirror: false,
             has_minimum: true,
-            tiering: "false",
+            config: (tiered::ENABLE, "false"),
             logs: 2,
             founder: 1,
             broker,

@@ -28,6 +28,7 @@ use crate::controller::admin::{decide, live_config, mode, yield_now};
 use crate::controller::call::{ControllerCall, ControllerHandler};
 use crate::mirror_rules::check_alteration;
 use crate::protection::configs::check_at_controller;
+use crate::schedule_rules;
 use crate::translate::{ApiError, invalid_request};
 
 const CORDONED_DIRS: &str = "cordoned.log.dirs";
@@ -146,6 +147,7 @@ async fn attempt(
         yield_now().await;
         let wanted = alteration(call, &config, &image, resource).await;
         let wanted = wanted.and_then(|wanted| check_alteration(call, &image, wanted));
+        let wanted = wanted.and_then(|wanted| schedule_rules::check_alteration(call, wanted));
         let check =
             |wanted| check_at_controller(call, (&config, &image), call.is_forwarded, wanted);
         match wanted.and_then(check) {
