@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_core::metadata::name::CONSUMER_OFFSETS;
-use corelog_core::schedule;
 use corelog_mirror::report::Problem;
 use corelog_wire::messages::list_groups::ListGroupsRequest;
 
@@ -76,9 +75,7 @@ fn find(cluster: &mut Cluster, topics: &[Topic]) -> Result<(Raises, bool), Failu
         });
         let groups =
             listed.iter().flatten().filter(|it| !it.group_type.eq_ignore_ascii_case("share"));
-        // A scheduler goes by its progress, not by its offset.
-        let ids = groups.map(|group| &*group.group_id).filter(|id| *id != schedule::GROUP);
-        let ids = Vec::from_iter(ids);
+        let ids = Vec::from_iter(groups.map(|group| &*group.group_id));
         let found = brokers.ask_each(node, WHAT, &ids, |broker, ids| find_all(broker, ids, &names));
         for (group, committed) in found {
             for ((topic, index), offset) in committed {

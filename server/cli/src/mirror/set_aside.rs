@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 
 use corelog_core::id::ProducerId;
 use corelog_core::metadata::name::CONSUMER_OFFSETS;
-use corelog_core::schedule;
 use corelog_mirror::report::Tail;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_records::{
@@ -110,8 +109,6 @@ fn hold_groups_back(cluster: &mut Cluster, tails: &[Tail]) -> Result<(), Failure
             |why: String| Failure::Declined(format!("broker {node} lists no groups: {why}"));
         groups.extend(listed.map_err(unlisted)?);
     }
-    // The sync replaces the schedulers' progress, which no user may set.
-    groups.retain(|group| *group.group_id != *schedule::GROUP);
     for some in tails.chunk_by(|one, next| one.topic == next.topic) {
         let topic = cluster.topic(&some[0].topic)?;
         let ends = Vec::from_iter(some.iter().map(|tail| (tail.partition, tail.from)));
