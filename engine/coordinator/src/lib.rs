@@ -4,5 +4,5 @@ pub mod group;
 pub mod share;
 pub mod transaction;
 
-use corelog_base::{big_endian, id, limits, little_endian, producer, record};
+use corelog_base::{big_endian, id, limits, little_endian, position, producer, record};
 use corelog_metadata::{acl, metadata};

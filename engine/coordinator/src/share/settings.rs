@@ -1,6 +1,7 @@
 //! Settings of share groups (`group.share.*`), of their coordinator (`share.coordinator.*`) and of
 //! dead-letter topics (`errors.deadletterqueue.*`), and what one group's configs make of them.
 
+mod backoff;
 mod letters;
 mod reset;
 #[cfg(test)]
@@ -12,6 +13,7 @@ use crate::metadata::group_config::{Bounded, GroupConfigs, dynamic_config};
 use crate::metadata::image::Image;
 use crate::metadata::record::BrokerId;
 
+pub use backoff::{BACKOFF_CONFIG, Backoff, MAX_BACKOFF_CONFIG};
 pub use letters::{LetterRules, TopicDefaults};
 pub use reset::OffsetReset;
 
@@ -88,7 +90,9 @@ pub struct ShareGroupConfig {
     pub lock_ms: i32,
     /// The most deliveries of a record.
     pub delivery_limit: i16,
-    /// The most offsets in flight in one share-partition.
+    /// The pauses between the deliveries of a record, if there are any.
+    pub backoff: Option<Backoff>,
+    /// The most offsets in flight in one share-partition. With a back-off, only locked ones count.
     pub max_record_locks: u32,
     /// Where a share-partition without a start offset begins.
     pub offset_reset: OffsetReset,
@@ -132,6 +136,7 @@ impl ShareSettings {
             ),
             lock_ms: own.number("share.record.lock.duration.ms", self.lock_ms),
             delivery_limit: i16::try_from(limit).unwrap_or(i16::MAX),
+            backoff: Backoff::of(&own),
             max_record_locks: locks.unsigned_abs(),
             offset_reset: reset.unwrap_or(OffsetReset::Latest),
             is_read_committed: own.text("share.isolation.level") != Some("read_uncommitted"),
@@ -159,7 +164,7 @@ impl ShareSettings {
 }
 
 impl Default for ShareSettings {
-    /// Kafka's defaults, except that a group may have locks as short as a second.
+    /// Kafka's defaults, except that a group may have locks of a second, and 25 deliveries.
     fn default() -> ShareSettings {
         ShareSettings {
             broker: BrokerId(1),
@@ -167,7 +172,7 @@ impl Default for ShareSettings {
             heartbeat_ms: Bounded::new(5_000, 5_000, 15_000),
             assignment_interval_ms: Bounded::new(1_000, 0, 15_000),
             lock_ms: Bounded::new(30_000, 1_000, 60_000),
-            delivery_limit: Bounded::new(5, 2, 10),
+            delivery_limit: Bounded::new(5, 2, 25),
             max_record_locks: Bounded::new(2_000, 100, 4_000),
             max_size: 200,
             max_sessions: 2_000,

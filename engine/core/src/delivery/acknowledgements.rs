@@ -65,7 +65,7 @@ impl Delivery {
         let renewed = queue.lock_end(now);
         let state = queue.state.as_mut().ok_or(ShareError::NotLoaded)?;
         let start = state.start();
-        let result = state.acknowledge(&asked.member, batches, renewed, &queue.config);
+        let result = state.acknowledge(&asked.member, batches, (now, renewed), &queue.config);
         let must_wait = result.map_err(|error| match error {
             AcknowledgeError::InvalidRecordState(why) => ShareError::InvalidRecordState(why),
             AcknowledgeError::InvalidRequest(why) => ShareError::InvalidRequest(why),
@@ -85,8 +85,8 @@ impl Delivery {
         Ok(must_wait)
     }
 
-    /// A session has ended. Its records return at once, and their write is not awaited.
-    pub(super) fn on_close(&mut self, asked: &ShareCall) {
+    /// A session has ended. Its records are released at once, and their write is not awaited.
+    pub(super) fn on_close(&mut self, asked: &ShareCall, now: Instant) {
         for partition in &asked.partitions {
             let Some(id) = self.find(&asked.group, *partition) else { continue };
             let queue = self.queues.get_mut(&id).expect("it is listed");
@@ -95,7 +95,7 @@ impl Delivery {
             }
             queue.members.remove(&asked.member);
             if let Some(state) = &mut queue.state {
-                state.release_all(&asked.member, &queue.config);
+                state.release_all(&asked.member, now, &queue.config);
             }
             self.mark_ready(id);
         }
@@ -163,7 +163,7 @@ impl Delivery {
             state.roll_back_write();
             self.on_failure(id, error, cx);
         } else {
-            state.commit_write();
+            state.commit_write(&queue.config);
             (writes.failures, writes.pause) = (0, None);
             queue.validations.confirmed = Some(cx.now.instant);
         }

@@ -9,10 +9,14 @@ use bytes::Bytes;
 use crate::id::{Offset, ProducerId};
 use crate::record::batch::HEADER_LEN;
 use crate::record::{BatchHeader, FrameError};
-use crate::share::partition::Extent;
+use crate::share::partition::{Extent, Source};
 
 /// Runs of a share-partition: for first deliveries, redeliveries and dead letters.
 const RUNS: usize = 3;
+
+/// Further runs for records whose back-off has ended, and the bytes from which none is added.
+pub(super) const RETRY_RUNS: usize = 32;
+const RETRY_BYTES: u64 = 2 << 20;
 
 /// Bytes of delivered batches that a run keeps for redeliveries.
 const KEPT_BYTES: u64 = 256 << 10;
@@ -33,8 +37,26 @@ impl Run {
         Run { from, until: from, extents: Vec::new(), pieces: VecDeque::new(), end: 0 }
     }
 
+    pub(super) fn first(&self) -> Offset {
+        self.from
+    }
+
     pub(super) fn until(&self) -> Offset {
         self.until
+    }
+
+    fn has(&self, offset: Offset) -> bool {
+        (self.from..self.until).contains(&offset)
+    }
+
+    pub(super) fn source(&self) -> Source<'_> {
+        Source { from: self.from, extents: &self.extents }
+    }
+
+    /// Bytes of memory, about.
+    fn bytes(&self) -> u64 {
+        let batches = self.pieces.front().map_or(0, |(at, _)| self.end - at);
+        batches + size_of_val(&self.extents[..]) as u64
     }
 
     /// The batches from the one with this offset on.
@@ -118,17 +140,21 @@ impl Run {
     }
 }
 
-/// The runs of a share-partition, the last used first.
+/// The runs of a share-partition.
 #[derive(Debug, Default)]
-pub(super) struct Cache(Vec<Run>);
+pub(super) struct Cache {
+    /// The last used first.
+    runs: Vec<Run>,
+    retries: Vec<Run>,
+}
 
 impl Cache {
     /// The run that knows the next batch from this offset on.
     pub(super) fn find(&mut self, offset: Offset) -> Option<&Run> {
-        let index = self.0.iter().position(|run| run.from <= offset && offset < run.until)?;
-        self.0[..=index].rotate_right(1);
-        self.0[0].trim(offset);
-        self.0.first()
+        let index = self.runs.iter().position(|run| run.has(offset))?;
+        self.runs[..=index].rotate_right(1);
+        self.runs[0].trim(offset);
+        self.runs.first()
     }
 
     /// Adds what a read from an offset has found. Returns the number of batches, or `None` if the
@@ -139,30 +165,61 @@ impl Cache {
         pieces: Vec<Bytes>,
         aborted: Vec<(ProducerId, Offset)>,
     ) -> Option<u64> {
-        let before = self.0.iter().position(|run| run.until == from);
-        let mut run = before.map_or_else(|| Run::new(from), |index| self.0.remove(index));
+        let before = self.runs.iter().position(|run| run.until == from);
+        let mut run = before.map_or_else(|| Run::new(from), |index| self.runs.remove(index));
         let count = run.extend(pieces, aborted)?;
-        self.0.truncate(RUNS - 1);
-        self.0.insert(0, run);
+        self.runs.truncate(RUNS - 1);
+        self.runs.insert(0, run);
         Some(count)
     }
 
-    /// Drops the runs that end at or below the start offset.
+    /// Drops the main runs that end at or below the start offset.
     pub(super) fn start_at(&mut self, start: Offset) {
-        self.0.retain(|run| run.until > start);
+        self.runs.retain(|run| run.until > start);
     }
 
     pub(super) fn clear(&mut self) {
-        self.0.clear();
+        self.runs.clear();
+        self.retries.clear();
     }
 
     /// Bytes of memory, about.
     pub(super) fn bytes(&self) -> u64 {
-        let bytes = |run: &Run| {
-            let batches = run.pieces.front().map_or(0, |(at, _)| run.end - at);
-            batches + size_of_val(&run.extents[..]) as u64
-        };
-        self.0.iter().map(bytes).sum()
+        self.all().map(Run::bytes).sum()
+    }
+
+    /// The main runs, the last used first, and then those for retries.
+    pub(super) fn all(&self) -> impl Iterator<Item = &Run> {
+        self.runs.iter().chain(&self.retries)
+    }
+
+    /// The end of a run that has this offset.
+    pub(super) fn known_until(&self, offset: Offset) -> Option<Offset> {
+        self.all().find(|run| run.has(offset)).map(Run::until)
+    }
+
+    /// As [`add`](Self::add), for records whose back-off has ended.
+    pub(super) fn add_retry(
+        &mut self,
+        from: Offset,
+        pieces: Vec<Bytes>,
+        aborted: Vec<(ProducerId, Offset)>,
+    ) -> Option<u64> {
+        let mut run = Run::new(from);
+        let count = run.extend(pieces, aborted)?;
+        self.retries.push(run);
+        Some(count)
+    }
+
+    /// Whether there is room for a further run for retries.
+    pub(super) fn takes_retries(&self) -> bool {
+        self.retries.len() < RETRY_RUNS
+            && self.retries.iter().map(Run::bytes).sum::<u64>() < RETRY_BYTES
+    }
+
+    /// Keeps the runs for retries whose offsets, as `from..until`, are still needed.
+    pub(super) fn keep_retries(&mut self, is_needed: impl Fn(Offset, Offset) -> bool) {
+        self.retries.retain(|run| is_needed(run.from, run.until));
     }
 }
 

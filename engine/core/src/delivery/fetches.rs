@@ -6,12 +6,13 @@ use std::sync::Arc;
 use crate::delivery::queue::QueueId;
 use crate::delivery::reads::{AHEAD_BYTES, Supply};
 use crate::delivery::{CACHE_BYTES, Delivery, FUEL, reply};
+use crate::id::Offset;
 use crate::io::context::Context;
 use crate::io::message::{CallPart, OwnerCall};
 use crate::io::share::{Acquire, Acquired, AcquiredRange, ShareCall, ShareError, ShareReply};
 use crate::log::Piece;
 use crate::partition::Partitions;
-use crate::share::partition::{Demand, Lock};
+use crate::share::partition::{Demand, Lock, SharePartition};
 
 /// An `Acquire` that is not answered.
 #[derive(Debug)]
@@ -102,31 +103,79 @@ impl Delivery {
     }
 
     fn serve_first(&mut self, id: QueueId, waiter: CallPart, cx: &mut Context<'_>) -> Supply {
-        let queue = self.queues.get_mut(&id).expect("the share-partition is in memory");
-        let fetch = self.fetches.get_mut(&waiter.0).expect("a waiter has a fetch");
-        let (since, until) = (cx.now.instant, queue.lock_end(cx.now.instant));
+        let (queue, fetch) = (&self.queues[&id], &self.fetches[&waiter.0]);
         let is_held = queue.validations.wait_of(fetch.serial).is_some();
-        let Some(state) = queue.state.as_mut().filter(|state| state.has_stored_start() && !is_held)
-        else {
+        if is_held || !queue.state.as_ref().is_some_and(SharePartition::has_stored_start) {
             return Supply::Coming;
+        }
+        let (records, has_passed_retries) = (fetch.demand.records, queue.reads.has_passed_retries);
+        let (main, ahead) = self.supply_main(id, records, cx);
+        let retries = self.supply_retries(id, cx);
+        // The fetch waits for the read of only one kind, and takes what is cached of the other.
+        let (awaited, other) = if has_passed_retries { (retries, main) } else { (main, retries) };
+        let supply = match (awaited, other) {
+            (Supply::Dry, _) | (Supply::Failed(_), Supply::Cached) => other,
+            _ => awaited,
         };
-        let Some(next) = state.next_offset(&queue.config) else { return Supply::Dry };
-        queue.last_use = since;
-        let Some(run) = queue.cache.find(next) else { return self.read(id, next, cx) };
+        if supply == Supply::Cached {
+            self.acquire(id, waiter, retries == Supply::Coming, cx);
+            if let Some(behind) = ahead {
+                self.read(id, behind, cx);
+            }
+        }
+        supply
+    }
+
+    /// Whether the main runs have the next records for a fetch of so many, and where to read on.
+    fn supply_main(
+        &mut self,
+        id: QueueId,
+        records: u32,
+        cx: &mut Context<'_>,
+    ) -> (Supply, Option<Offset>) {
+        let queue = self.queues.get_mut(&id).expect("the share-partition is in memory");
+        let next = queue.state.as_ref().and_then(|state| match queue.config.backoff {
+            Some(_) => state.next_fresh(Offset::ZERO, &queue.config),
+            None => state.next_offset(&queue.config),
+        });
+        let Some(next) = next else { return (Supply::Dry, None) };
+        queue.last_use = cx.now.instant;
+        let Some(run) = queue.cache.find(next) else { return (self.read(id, next, cx), None) };
         let behind = run.until();
         let reads_on = behind < queue.readable
             && run.bytes_from(next) < AHEAD_BYTES
             && self.counts.cached_bytes <= CACHE_BYTES;
-        let is_short = behind.0 - next.0 < i64::from(fetch.demand.records);
+        let is_short = behind.0 - next.0 < i64::from(records);
         if reads_on && is_short && queue.reads.obstacle(behind, queue.readable).is_none() {
-            return self.read(id, behind, cx);
+            return (self.read(id, behind, cx), None);
         }
+        (Supply::Cached, reads_on.then_some(behind))
+    }
+
+    /// Gives the fetch at the head of the line its records out of the cache.
+    fn acquire(
+        &mut self,
+        id: QueueId,
+        waiter: CallPart,
+        passes_retries: bool,
+        cx: &mut Context<'_>,
+    ) {
+        let queue = self.queues.get_mut(&id).expect("the share-partition is in memory");
+        let fetch = self.fetches.get_mut(&waiter.0).expect("a waiter has a fetch");
+        let (since, until) = (cx.now.instant, queue.lock_end(cx.now.instant));
         let lock = Lock { member: fetch.member.clone(), since, until };
-        let taken = state.acquire(run.extents_from(next), &mut fetch.demand, &lock, &queue.config);
+        (queue.last_use, queue.reads.has_passed_retries) = (since, passes_retries);
+        // Without a back-off, a fetch gets the records in order, from the run that was just found.
+        let count = if queue.config.backoff.is_some() { usize::MAX } else { 1 };
+        let mut runs = Vec::from_iter(queue.cache.all().take(count));
+        runs.sort_by_key(|run| run.first());
+        let sources = Vec::from_iter(runs.iter().map(|run| run.source()));
+        let state = queue.state.as_mut().expect("the state is loaded");
+        let taken = state.acquire(&sources, &mut fetch.demand, &lock, &queue.config);
         self.spent += taken.ranges.len() as u64 / 16;
         // Otherwise it has only passed aborted batches, and the fetch stays at the head.
         if !taken.ranges.is_empty() || fetch.demand.is_met() {
-            let pieces = taken.bytes.into_iter().flat_map(|bytes| run.slices(bytes));
+            let pieces = taken.bytes.into_iter().flat_map(|(run, bytes)| runs[run].slices(bytes));
             let acquired = Acquired {
                 pieces: pieces.map(Piece::Memory).collect(),
                 ranges: taken.ranges,
@@ -136,10 +185,6 @@ impl Delivery {
             queue.waiters.pop_first();
             self.examine(waiter, Some(Ok(acquired)), cx);
         }
-        if reads_on {
-            self.read(id, behind, cx);
-        }
-        Supply::Cached
     }
 
     /// A share-partition has nothing for the waiters that have come since it last had nothing.

@@ -50,8 +50,7 @@ impl Delivery {
         let deleted = Some(log.log_start()).filter(|start| first < *start);
         let run = if config.copies_record { queue.cache.find(first) } else { None };
         // Without a batch up to the readable end, compaction has removed the records.
-        let is_removed =
-            first < queue.readable && queue.reads.barren == Some((first, queue.readable));
+        let is_removed = first < queue.readable && queue.reads.is_barren(first, queue.readable);
         let remote = partitions.remote_reads().filter(|_| first < log.local_start());
         let (end, index) = remote.and_then(|reads| reads.index_at(log.partition(), first)).unzip();
         // Only the index tells that a remote record is committed, and a read brings it back.

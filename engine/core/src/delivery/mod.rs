@@ -4,6 +4,7 @@
 //! - `queue`: one share-partition and its waiters; `cache`: the batches that it has read
 //! - `tenure`: the load, the end of a leadership, handovers
 //! - `fetches`: parked fetches, served in order of arrival; `reads`: their batches
+//! - `retries`: the batches of records whose back-off has ended
 //! - `acknowledgements`: one write for all of a turn, and one in flight
 //! - `validation`: whether the stored state is still the loaded one; `waits`: who waits for that
 //! - `letters`: records that are due for a dead-letter topic; `discards`: those that get none
@@ -20,6 +21,7 @@ mod fetches;
 mod letters;
 mod queue;
 mod reads;
+mod retries;
 mod tenure;
 mod validation;
 mod waits;
@@ -119,7 +121,7 @@ impl Delivery {
                 reply(call, self.missed(asked, partitions), cx);
             }
             ShareRequest::Close => {
-                self.on_close(asked);
+                self.on_close(asked, cx.now.instant);
                 reply(call, self.missed(asked, partitions), cx);
             }
             ShareRequest::Describe => {
@@ -162,6 +164,8 @@ impl Delivery {
         cx: &mut Context<'_>,
     ) -> Result<Option<QueueView>, ShareError> {
         let queue = self.current(group, partition, partitions, cx)?.map(|id| &self.queues[&id]);
+        // Without members, it may take a minute to notice a reset.
+        let queue = queue.filter(|queue| !queue.is_idle());
         Ok(queue.and_then(|queue| Some(queue.state.as_ref()?.view(queue.readable, cx.now.instant))))
     }
 
@@ -231,6 +235,7 @@ impl Delivery {
             if self.refresh(id, partitions, cx).is_ok() {
                 self.send_letters(id, partitions, cx);
                 self.serve(id, cx);
+                self.read_retries(id, cx);
             }
             self.settle(id, cx);
         }
@@ -262,6 +267,10 @@ impl Delivery {
             }
             self.timers.insert((due, id));
         }
+        if queue.is_idle() {
+            let watch = queue.reads.watch.take();
+            self.unwatch(watch, cx);
+        }
     }
 
     /// Whether [`end_of_turn`](Self::end_of_turn) has nothing to do.
@@ -291,8 +300,9 @@ impl Delivery {
             let queue = self.queues.get_mut(&id).expect("a timer goes with its share-partition");
             queue.timer = None;
             let expired = queue.on_time(now);
+            let resumed = queue.state.as_mut().map_or(0, |state| state.resume(now)) as u64;
             self.counts.expired += expired;
-            self.spent += 1 + expired / 16;
+            self.spent += 1 + (expired + resumed) / 16;
             self.mark_ready(id);
         }
         self.advance(partitions, cx);

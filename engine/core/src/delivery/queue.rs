@@ -52,6 +52,12 @@ pub(super) struct Stall {
 #[derive(Debug, Default)]
 pub(super) struct Reads {
     pub(super) is_in_flight: bool,
+    pub(super) is_retry_in_flight: bool,
+    /// Reads for retries that may start before the next fetch comes. Without this limit, a full
+    /// shard would drop and read the same batches for ever.
+    pub(super) retries_ahead: usize,
+    /// Whether the last fetch was served while all retries waited for a read. The next one waits.
+    pub(super) has_passed_retries: bool,
     /// Whether it waits for the reads of other share-partitions.
     pub(super) is_queued: bool,
     /// The call that is woken when the high watermark moves.
@@ -192,7 +198,11 @@ impl Queue {
         }
         let (image, isolation) = (cx.placement.image(), self.isolation());
         if std::mem::replace(&mut self.version, image.version()) != image.version() {
-            self.config = settings.of(image, &self.key.group);
+            let before = std::mem::replace(&mut self.config, settings.of(image, &self.key.group));
+            if before.backoff != self.config.backoff {
+                self.cache.clear();
+                self.state.iter_mut().for_each(|state| state.adapt_pauses(&self.config));
+            }
         }
         if self.isolation() != isolation {
             self.cache.clear();
@@ -255,6 +265,10 @@ impl Queue {
         if self.next_sweep <= now {
             self.next_sweep = now.plus_ms(SILENCE_MS);
             self.members.retain(|_, (_, seen)| now.ms_since(*seen) < SILENCE_MS);
+            // Nobody else would find out that its group is gone.
+            if self.is_idle() && self.has_pauses() {
+                self.validations.request(Validations::NO_FETCH, now);
+            }
         }
         // The log may delete a record while its letter waits. The cache then has the only copy.
         if self.state.as_ref().is_some_and(|state| state.next_dead().is_some()) {
@@ -285,6 +299,7 @@ impl Queue {
     pub(super) fn due(&self) -> Instant {
         let times = [
             self.state.as_ref().and_then(SharePartition::next_expiry),
+            self.state.as_ref().and_then(SharePartition::next_pause_end),
             (self.charged > 0).then(|| self.last_use.plus_ms(CACHE_MS)),
             self.reads.stall.map(|stall| stall.until),
             self.reads.downloads.first().map(|(_, until)| *until),
@@ -314,8 +329,19 @@ impl Queue {
         is_awaited || self.state.as_ref().is_some_and(SharePartition::is_writing)
     }
 
+    fn has_pauses(&self) -> bool {
+        self.state.as_ref().is_some_and(|state| state.has_pauses(&self.config))
+    }
+
     /// Whether to drop it. The state goes with the last session, and the next one loads it again.
+    /// But each load begins the pauses anew, so a worker with short sessions would never get a
+    /// record in back-off.
     pub(super) fn is_unused(&self) -> bool {
+        self.is_idle() && (!self.has_pauses() || self.writes.failures >= FAILURES)
+    }
+
+    /// Whether it has neither a member nor work.
+    pub(super) fn is_idle(&self) -> bool {
         let is_at_rest = self.state.as_ref().is_none_or(|state| {
             (state.is_at_rest() && state.next_dead().is_none()) || self.writes.failures >= FAILURES
         });

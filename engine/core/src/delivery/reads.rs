@@ -38,9 +38,19 @@ pub(super) enum Supply {
     Failed(ReadError),
 }
 
+/// What a read is for. A share-partition has one read of each kind in flight.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Lane {
+    /// The next records in the order of the log, and dead letters.
+    Main,
+    /// Records whose back-off has ended. For an isolated one, only its batch is read.
+    Retry { is_isolated: bool },
+}
+
 /// A read in flight.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Read {
+    lane: Lane,
     offset: Offset,
     readable: Offset,
     isolation: Isolation,
@@ -51,6 +61,18 @@ pub(super) struct Read {
 pub(super) struct FileRead(QueueId, Read, Fetched);
 
 impl Reads {
+    pub(super) fn in_flight(&mut self, lane: Lane) -> &mut bool {
+        match lane {
+            Lane::Main => &mut self.is_in_flight,
+            Lane::Retry { .. } => &mut self.is_retry_in_flight,
+        }
+    }
+
+    /// Whether the log is known to have no batch from an offset up to its readable end.
+    pub(super) fn is_barren(&self, offset: Offset, readable: Offset) -> bool {
+        self.barren.is_some_and(|(from, end)| from <= offset && end == readable)
+    }
+
     pub(super) fn is_downloading(&self, offset: Offset) -> bool {
         self.downloads.iter().any(|(awaited, _)| *awaited == offset)
     }
@@ -62,9 +84,7 @@ impl Reads {
                 Some(Supply::Failed(error))
             }
             Some(_) => Some(Supply::Dry),
-            None if offset >= readable || self.barren == Some((offset, readable)) => {
-                Some(Supply::Dry)
-            }
+            None if offset >= readable || self.is_barren(offset, readable) => Some(Supply::Dry),
             // Not `Coming`, which would hold back the fetch's other partitions.
             None if self.is_downloading(offset) => Some(Supply::Dry),
             None => None,
@@ -76,12 +96,22 @@ impl Delivery {
     /// Reads from an offset, or watches the log until it has that offset. The share-partition
     /// becomes ready when either has ended.
     pub(super) fn read(&mut self, id: QueueId, offset: Offset, cx: &mut Context<'_>) -> Supply {
+        self.read_in(Lane::Main, id, offset, cx)
+    }
+
+    pub(super) fn read_in(
+        &mut self,
+        lane: Lane,
+        id: QueueId,
+        offset: Offset,
+        cx: &mut Context<'_>,
+    ) -> Supply {
         let queue = self.queues.get_mut(&id).expect("the share-partition is in memory");
         let (readable, isolation) = (queue.readable, queue.isolation());
         let obstacle = queue.reads.obstacle(offset, readable);
         let (supply, reads) = (obstacle.unwrap_or(Supply::Coming), &mut queue.reads);
         let is_watched = obstacle.is_some() && reads.watch.is_some();
-        if is_watched || reads.is_in_flight || reads.stall.is_some() {
+        if is_watched || *reads.in_flight(lane) || reads.stall.is_some() {
             return supply;
         }
         if self.reads_in_flight >= READS {
@@ -90,17 +120,22 @@ impl Delivery {
             }
             return supply;
         }
-        reads.is_in_flight = true;
+        *reads.in_flight(lane) = true;
         self.reads_in_flight += 1;
         let is_full = self.counts.cached_bytes > CACHE_BYTES;
-        let max_bytes = if is_full { SMALL_READ_BYTES } else { READ_BYTES };
+        let max_bytes = match lane {
+            // A read has its first batch whole.
+            Lane::Retry { is_isolated: true } => 1,
+            _ if is_full => SMALL_READ_BYTES,
+            _ => READ_BYTES,
+        };
         let (partition, epoch) = (queue.key.partition, Some(queue.leader_epoch));
         let (offset, log_start) = (offset.min(readable), Offset::ZERO);
         let parts =
             vec![FetchPart { partition, offset, max_bytes, epoch, last_epoch: None, log_start }];
         let read = Call::Read { parts, max_bytes, enough: 1, isolation, reader: Reader::Consumer };
         let call = cx.next_call();
-        self.pending.insert(call, (id, Pending::Read(Read { offset, readable, isolation })));
+        self.pending.insert(call, (id, Pending::Read(Read { lane, offset, readable, isolation })));
         cx.send(cx.shard, Message::Call(call, read));
         supply
     }
@@ -135,7 +170,7 @@ impl Delivery {
                 self.pending.insert(call, (id, Pending::Watch));
                 let retry = cx.now.instant.plus_ms(STALL_MS);
                 let unwanted = self.queues.get_mut(&id).map_or(Some(call), |queue| {
-                    queue.reads.is_in_flight = false;
+                    *queue.reads.in_flight(read.lane) = false;
                     match fetched.pending_ms {
                         // Another read may replace this watch, and its wake-up with it.
                         Some(_) => queue.reads.downloads.push((read.offset, retry)),
@@ -216,13 +251,17 @@ impl Delivery {
     ) {
         self.reads_in_flight -= 1;
         let Some(queue) = self.queues.get_mut(&id) else { return };
-        (queue.reads.is_in_flight, queue.last_use) = (false, cx.now.instant);
+        (*queue.reads.in_flight(read.lane), queue.last_use) = (false, cx.now.instant);
         if read.isolation != queue.isolation() {
             return;
         }
         let added = result.and_then(|(file, Fetched { pieces, aborted, .. })| {
             let pieces = file.into_iter().chain(pieces.iter().filter_map(Piece::memory).cloned());
-            queue.cache.add(read.offset, pieces.collect(), aborted).ok_or(None)
+            let count = match read.lane {
+                Lane::Main => queue.cache.add(read.offset, pieces.collect(), aborted),
+                Lane::Retry { .. } => queue.cache.add_retry(read.offset, pieces.collect(), aborted),
+            };
+            count.ok_or(None)
         });
         match added {
             Ok(batches) => self.spent += 1 + batches / 64,

@@ -1,7 +1,8 @@
-//! A share-partition lives from its load to the end of its leader epoch or of its last session.
+//! A share-partition lives from its load to the end of its leader epoch, or until it has neither a
+//! session nor a record in back-off.
 //!
 //! The load fences the writes of earlier leaders. A handover has no new epoch and so no fence: it
-//! waits until no write is in flight, and the state goes ahead of the log, with its locks.
+//! waits until no write is in flight, and the state goes ahead of the log, with locks and pauses.
 
 use crate::delivery::queue::{Queue, QueueId, lead};
 use crate::delivery::waits::Validations;
@@ -127,7 +128,8 @@ impl Delivery {
         };
         if start >= Offset::ZERO {
             self.spent += batches.len() as u64 / 16;
-            queue.state = Some(SharePartition::load(start, &batches));
+            let state = queue.state.insert(SharePartition::load(start, &batches));
+            state.begin_backoff(cx.now.instant, &queue.config);
             if !batches.is_empty() {
                 // Only a summary has the count of finished records, which validations compare.
                 queue.validations.request(Validations::NO_FETCH, cx.now.instant);
@@ -270,12 +272,13 @@ impl Delivery {
 
     /// Share-partitions have come from another shard, and their log follows.
     pub(crate) fn on_handed(&mut self, handed: Vec<HandedQueue>, cx: &mut Context<'_>) {
-        for HandedQueue { key, leader_epoch, state_epoch, state, sessions } in handed {
+        for HandedQueue { key, leader_epoch, state_epoch, mut state, sessions } in handed {
             assert!(!state.is_writing(), "{key} is handed over during a write");
             if let Some(stale) = self.find(&key.group, key.partition) {
                 self.remove(stale, ShareError::Log(ReadError::Moved), cx);
             }
             let queue = self.insert(key, leader_epoch, cx);
+            state.adapt_pauses(&queue.config);
             (queue.state_epoch, queue.state) = (state_epoch, Some(state));
             let now = cx.now.instant;
             queue

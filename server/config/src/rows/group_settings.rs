@@ -1,8 +1,9 @@
-//! The rows for groups: those of Kafka's `GroupConfig`, by name.
+//! The rows for groups: those of Kafka's `GroupConfig` and Corelog's own, by name.
 
 use corelog_coordinator::group::settings::{
     ASSIGNMENT_INTERVAL_CONFIG, HEARTBEAT_CONFIG, SESSION_CONFIG, STICKY_ASSIGNOR,
 };
+use corelog_coordinator::share::settings::{BACKOFF_CONFIG, MAX_BACKOFF_CONFIG};
 
 use crate::setting::{
     Effect, Form, INT_MAX, Kind, LONG_MAX, Setting, Unit, group_row, int, long, same,
@@ -57,6 +58,13 @@ pub(crate) const GROUP: &[Setting] = &[
     group_row("share.auto.offset.reset", Kind::Text(Form::OffsetReset), &[])
         .default("latest")
         .doc("Where the share group begins in a partition that it has not read before."),
+    group_row(MAX_BACKOFF_CONFIG, millis(0), &[]).default("5m").doc(
+        "The longest pause between two deliveries, unless `share.delivery.backoff.ms` is longer.",
+    ),
+    group_row(BACKOFF_CONFIG, millis(0), &[]).default("0").doc(
+        "The pause after a record's first failed delivery. It doubles with each further one, and \
+         jitter adds up to 20%. With 0 there is no pause, as in Kafka.",
+    ),
     group_row("share.delivery.count.limit", count(2), &[same("group.share.delivery.count.limit")])
         .default("5")
         .doc("How often a record is delivered before the record is archived."),

@@ -19,11 +19,11 @@ pub(crate) const SHARE: &[Setting] = &[
         .default("2")
         .doc("The lowest delivery limit that a group may have."),
     count("group.share.max.delivery.count.limit", 5, 25)
-        .default("10")
-        .doc("The highest delivery limit that a group may have."),
+        .default("25")
+        .doc("The highest delivery limit that a group may have. Kafka's default is 10."),
     count("group.share.partition.max.record.locks", 100, 10_000).default("2000").doc(
         "The most offsets of a partition that a group has in flight, counted from its oldest \
-         unfinished record.",
+         unfinished record. With a back-off, only locked records count.",
     ),
     count("group.share.min.partition.max.record.locks", 100, 2_000)
         .default("100")

@@ -107,7 +107,8 @@ fn is_contested(kind: AcknowledgeType, range: &Range, config: &ShareGroupConfig)
 }
 
 impl SharePartition {
-    /// Applies a member's acknowledgements, all or none. A renewed lock lasts until `renewed`.
+    /// Applies a member's acknowledgements, all or none. A pause begins `now`, and a renewed lock
+    /// lasts until `renewed`.
     ///
     /// Returns whether their confirmation must wait for the next
     /// [`begin_write`](Self::begin_write), and for that write's success.
@@ -115,7 +116,7 @@ impl SharePartition {
         &mut self,
         member: &str,
         batches: &[AcknowledgementBatch],
-        renewed: Instant,
+        (now, renewed): (Instant, Instant),
         config: &ShareGroupConfig,
     ) -> Result<bool, AcknowledgeError> {
         let is_ordered = batches.windows(2).all(|pair| pair[0].last < pair[1].first);
@@ -140,6 +141,7 @@ impl SharePartition {
                 }
                 (range.state, range.is_rejected) = (state, Some(kind == AcknowledgeType::Reject));
                 (range.durability, must_wait) = (Durability::Dirty, true);
+                range.pause_from(now, config);
             });
         }
         self.advance();
@@ -192,28 +194,29 @@ impl SharePartition {
         while let Some(&(expiry, first)) = self.ranges.indexes().expiries.first()
             && expiry <= now
         {
-            self.unlock(first, config);
+            self.unlock(first, now, config);
         }
         self.advance();
         held.abs_diff(self.ranges.indexes().acquired)
     }
 
     /// Releases all records of a member whose session has ended.
-    pub fn release_all(&mut self, member: &str, config: &ShareGroupConfig) {
+    pub fn release_all(&mut self, member: &str, now: Instant, config: &ShareGroupConfig) {
         let locked = self.ranges.indexes().expiries.iter().map(|(_, first)| *first);
         let is_held =
             |first: &Offset| self.ranges.get(*first).is_some_and(|r| r.is_held_by(member));
         for first in locked.filter(is_held).collect::<Vec<_>>() {
-            self.unlock(first, config);
+            self.unlock(first, now, config);
         }
         self.advance();
     }
 
     /// Nobody waits for this change, so the range is not frozen.
-    fn unlock(&mut self, first: Offset, config: &ShareGroupConfig) {
+    fn unlock(&mut self, first: Offset, now: Instant, config: &ShareGroupConfig) {
         self.ranges.update(first, |range| {
             (range.state, range.is_rejected) = (released(range, config), Some(false));
             (range.lock, range.durability) = (None, Durability::Dirty);
+            range.pause_from(now, config);
             let is_repeated = range.in_doubt == Some((range.delivery_count, range.state));
             if range.state == DeliveryState::Archived && !is_repeated {
                 let len = range.end.0.abs_diff(first.0);

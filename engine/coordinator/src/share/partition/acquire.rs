@@ -8,10 +8,6 @@ use crate::share::partition::ranges::{Durability, Lock, Range};
 use crate::share::partition::{DiscardCause, SharePartition};
 use crate::share::settings::ShareGroupConfig;
 
-/// Offsets by which the rest of a batch may exceed the group's limit of records in flight. A batch
-/// may have millions, and a member that acknowledges every second one needs a range for each.
-pub(super) const OVERRUN: i64 = 4_096;
-
 /// One batch of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Extent {
@@ -23,6 +19,16 @@ pub struct Extent {
     pub bytes: ops::Range<u64>,
     /// Whether the group skips the batch as part of an aborted transaction.
     pub is_aborted: bool,
+}
+
+/// A part of the log that the caller has read.
+#[derive(Clone, Copy, Debug)]
+pub struct Source<'a> {
+    /// Its first offset.
+    pub from: Offset,
+    /// All batches from there up to some offset. Offsets in a hole before a batch have no record,
+    /// and are archived.
+    pub extents: &'a [Extent],
 }
 
 /// What a fetch still wants, over all its partitions.
@@ -64,8 +70,8 @@ pub struct AcquiredRange {
 pub struct Acquisition {
     /// The offsets, in order.
     pub ranges: Vec<AcquiredRange>,
-    /// The bytes of their batches, in order.
-    pub bytes: Vec<ops::Range<u64>>,
+    /// The bytes of their batches, in order, each with the index of its source.
+    pub bytes: Vec<(usize, ops::Range<u64>)>,
 }
 
 /// An acquisition under way.
@@ -75,6 +81,10 @@ struct Taking<'a> {
     records: i64,
     is_exact: bool,
     is_throttled: bool,
+    /// The index of the source in use.
+    source: usize,
+    /// The offset behind the last batch that was taken.
+    batches_end: Offset,
     taken: Acquisition,
 }
 
@@ -113,19 +123,21 @@ impl Taking<'_> {
     }
 
     fn add(&mut self, extent: &Extent) -> bool {
-        let last = self.taken.bytes.last_mut();
-        if last.as_ref().is_some_and(|last| last.end == extent.bytes.end) {
+        if extent.end <= self.batches_end {
             return true;
         }
         let len = extent.bytes.end - extent.bytes.start;
         let fits = len <= self.demand.bytes || self.demand.is_empty;
         (self.demand.bytes, self.demand.is_empty) = (self.demand.bytes.saturating_sub(len), false);
-        match last {
-            _ if !fits => {}
-            Some(last) if last.end == extent.bytes.start => last.end = extent.bytes.end,
-            _ => self.taken.bytes.push(extent.bytes.clone()),
+        match self.taken.bytes.last_mut() {
+            _ if !fits => return false,
+            Some((source, last)) if *source == self.source && last.end == extent.bytes.start => {
+                last.end = extent.bytes.end;
+            }
+            _ => self.taken.bytes.push((self.source, extent.bytes.clone())),
         }
-        fits
+        self.batches_end = extent.end;
+        true
     }
 
     fn note(&mut self, first: Offset, end: Offset, delivery_count: i16) {
@@ -149,43 +161,34 @@ impl Taking<'_> {
 }
 
 impl SharePartition {
-    /// The offset from which no further batch enters the window. Accepted records make room while
-    /// their write is in flight, but only for one more window.
-    fn window_end(&self, config: &ShareGroupConfig) -> Offset {
-        let most = i64::from(config.max_record_locks);
-        self.horizon.plus(most).min(self.start().plus(2 * most))
-    }
-
-    /// The next offset to deliver, which the log may not have yet; `None` while the window is full.
-    #[must_use]
-    pub fn next_offset(&self, config: &ShareGroupConfig) -> Option<Offset> {
-        let (window_end, end) = (self.window_end(config), self.ranges.end());
-        let next = match self.ranges.indexes().available.first() {
-            Some(first) => Some(*first).filter(|first| *first < window_end.plus(OVERRUN)),
-            None => Some(end).filter(|end| *end < window_end),
-        };
-        next.filter(|_| self.has_stored_start())
-    }
-
-    /// Acquires records under `lock`, and lowers the demand by them.
-    ///
-    /// `extents` are all batches of the log from [`next_offset`](Self::next_offset) up to some
-    /// offset. Offsets in a hole before a batch have no record, and are archived.
+    /// Acquires records under `lock`, and lowers the demand by them. The sources are in the order
+    /// of their first offsets, and may overlap.
     pub fn acquire(
         &mut self,
-        extents: &[Extent],
+        sources: &[Source<'_>],
         demand: &mut Demand,
         lock: &Lock,
         config: &ShareGroupConfig,
     ) -> Acquisition {
-        let (records, is_exact) = (i64::from(demand.records), demand.is_exact);
-        let taken = Acquisition::default();
-        let mut taking = Taking { demand, records, is_exact, is_throttled: false, taken };
+        let mut taking = Taking {
+            records: i64::from(demand.records),
+            is_exact: demand.is_exact,
+            demand,
+            is_throttled: false,
+            source: 0,
+            batches_end: Offset::ZERO,
+            taken: Acquisition::default(),
+        };
         while taking.records > 0
-            && let Some(next) = self.next_offset(config)
+            && let Some(&Source { from, extents }) = sources.get(taking.source)
         {
+            let behind = taking.taken.ranges.last().map_or(from, |range| range.last.plus(1));
+            let Some(next) = self.next_from(from.max(behind), config) else { break };
             let extents = &extents[extents.partition_point(|extent| extent.end <= next)..];
-            let Some(extent) = extents.first() else { break };
+            let Some(extent) = extents.first() else {
+                taking.source += 1;
+                continue;
+            };
             if next < extent.first || extent.is_aborted {
                 let readable = extents.iter().find(|extent| !extent.is_aborted);
                 let last = &extents[extents.len() - 1];
@@ -203,7 +206,8 @@ impl SharePartition {
         if config.dead_letters.is_none() || self.start() == self.ranges.end() {
             return self.follow_log_start(log_start);
         }
-        while let Some(next) = self.next_offset(config).filter(|next| *next < log_start) {
+        self.resume_below(log_start);
+        while let Some(next) = self.next_to_pass(config).filter(|next| *next < log_start) {
             let end = self.skip(next, log_start);
             self.discards.add_run(DiscardCause::Deleted, end, end.0.abs_diff(next.0));
         }
@@ -231,19 +235,16 @@ impl SharePartition {
         lock: &Lock,
         config: &ShareGroupConfig,
     ) -> bool {
-        let window_end = self.window_end(config);
-        let mut bound = window_end.plus(OVERRUN);
+        let room = self.room(next, config);
+        let mut bound = next.plus(room.most);
         let mut most = i64::MAX;
         match self.ranges.get(next) {
             Some(range) if !taking.admit(range, config.delivery_limit) => return false,
             Some(range) => bound = bound.min(range.end),
-            None => {
-                taking.records = taking.records.min(window_end.0 - next.0);
-                if !taking.is_exact {
-                    most = i64::from(taking.demand.batch_size.max(1));
-                }
-            }
+            None if taking.is_exact => {}
+            None => most = i64::from(taking.demand.batch_size.max(1)),
         }
+        taking.records = taking.records.min(room.wanted);
         let wanted = next.plus(taking.records.min(most)).min(bound);
         let batches_end = taking.take_batches(extents, next, wanted);
         if batches_end == next {

@@ -13,16 +13,19 @@
 //! 2. The start passes only finished records, and deleted ones.
 //! 3. No written delivery count is below an earlier one, which would win at the coordinator.
 //! 4. Nothing is delivered before a start offset is stored: the next leader would choose another.
-//! 5. The ranges in memory are bounded by the group's limit, whatever the size of a batch.
+//! 5. The ranges in memory are bounded, whatever the size of a batch; `window` says how.
 //! 6. A record that ends with neither an acceptance nor a dead letter is reported as discarded.
+//! 7. With a back-off, a record's pause lies between any two of its deliveries by this leader.
 
 mod acknowledge;
 mod acquire;
 mod discards;
+mod pauses;
 mod ranges;
 mod store;
 #[cfg(test)]
 mod tests;
+mod window;
 
 use std::sync::Arc;
 
@@ -31,7 +34,7 @@ use crate::share::DeliveryState;
 use ranges::Ranges;
 
 pub use acknowledge::{AcknowledgeError, AcknowledgeType, AcknowledgementBatch, DeadRange};
-pub use acquire::{AcquiredRange, Acquisition, Demand, Extent};
+pub use acquire::{AcquiredRange, Acquisition, Demand, Extent, Source};
 pub use discards::{DiscardCause, Discarded, Discards};
 pub use ranges::Lock;
 pub use store::{Changes, Stored};
@@ -140,10 +143,7 @@ impl SharePartition {
     /// Moves the start and the horizon past finished records.
     fn advance(&mut self) {
         let mut start = self.start();
-        while let Some(range) = self.ranges.get(start)
-            && range.is_finished()
-            && range.lock.is_none()
-        {
+        while let Some(range) = self.ranges.get(start).filter(|range| range.is_settled()) {
             start = range.end;
         }
         self.ranges.start_at(start);

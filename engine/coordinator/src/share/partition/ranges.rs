@@ -18,10 +18,19 @@ pub struct Lock {
     pub until: Instant,
 }
 
+/// The wait of released records for their next delivery.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Pause {
+    pub(super) since: Instant,
+    pub(super) until: Instant,
+}
+
 /// How far the share coordinator knows a range's state.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Durability {
     Stored,
+    /// The coordinator has it in pieces. The next write has the range, but it causes none.
+    Joined,
     /// The next write has the range.
     Dirty,
     /// The write in flight has it.
@@ -37,6 +46,10 @@ pub(super) struct Range {
     pub(super) delivery_count: i16,
     /// The offsets that entered the window together with these. Late deliveries halve that number.
     pub(super) span: i64,
+    /// The first of those offsets.
+    pub(super) origin: Offset,
+    /// Only an available range has one.
+    pub(super) pause: Option<Pause>,
     /// An acknowledged range keeps its lock until it is stored, for a rollback. It is frozen then.
     pub(super) lock: Option<Lock>,
     pub(super) durability: Durability,
@@ -48,13 +61,27 @@ pub(super) struct Range {
 
 impl Range {
     pub(super) fn new(first: Offset, end: Offset, state: DeliveryState) -> Range {
-        let (span, durability) = (end.0 - first.0, Durability::Stored);
-        let (lock, in_doubt, is_rejected) = (None, None, None);
-        Range { end, state, delivery_count: 0, span, lock, durability, in_doubt, is_rejected }
+        Range {
+            end,
+            state,
+            delivery_count: 0,
+            span: end.0 - first.0,
+            origin: first,
+            pause: None,
+            lock: None,
+            durability: Durability::Stored,
+            in_doubt: None,
+            is_rejected: None,
+        }
     }
 
     pub(super) fn is_finished(&self) -> bool {
         matches!(self.state, DeliveryState::Acknowledged | DeliveryState::Archived)
+    }
+
+    /// Whether it is finished, and no failed write can change that.
+    pub(super) fn is_settled(&self) -> bool {
+        self.is_finished() && self.lock.is_none()
     }
 
     /// The lock of an acquired range.
@@ -70,27 +97,40 @@ impl Range {
 /// What the indexes know of a range. The default is that of no range.
 #[derive(Clone, Copy, Default)]
 struct Marks {
-    is_available: bool,
+    is_fresh: bool,
+    is_due: bool,
     is_dead: bool,
+    is_joined: bool,
     is_dirty: bool,
     is_writing: bool,
     expiry: Option<Instant>,
+    pause_end: Option<Instant>,
     finished: i64,
     acquired: i64,
+    locked: i64,
+    weight: i64,
 }
 
 impl Marks {
     fn of(first: Offset, range: &Range) -> Marks {
         let (len, holder) = (range.end.0 - first.0, range.holder());
+        let is_free = range.lock.is_none() && range.pause.is_none();
+        let is_available = range.state == DeliveryState::Available && is_free;
+        let is_fresh = is_available && range.delivery_count == 0;
         Marks {
-            is_available: range.state == DeliveryState::Available && range.lock.is_none(),
+            is_fresh,
+            is_due: is_available && !is_fresh,
             is_dead: range.state == DeliveryState::Archiving
                 && range.durability == Durability::Stored,
+            is_joined: range.durability == Durability::Joined,
             is_dirty: range.durability == Durability::Dirty,
             is_writing: range.durability == Durability::Writing,
             expiry: holder.map(|lock| lock.until),
+            pause_end: range.pause.map(|pause| pause.until),
             finished: if range.is_finished() { len } else { 0 },
             acquired: if holder.is_some() { len } else { 0 },
+            locked: if range.lock.is_some() { len } else { 0 },
+            weight: if is_fresh || range.is_settled() { 1 } else { len },
         }
     }
 }
@@ -98,21 +138,35 @@ impl Marks {
 /// The first offsets of the ranges of each kind, and sums over all ranges.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Indexes {
-    pub(super) available: BTreeSet<Offset>,
+    /// Ranges that are ready for their first delivery.
+    pub(super) fresh: BTreeSet<Offset>,
+    /// Ranges that are ready for a further one.
+    pub(super) due: BTreeSet<Offset>,
+    pub(super) paused: BTreeSet<Offset>,
     /// Ranges that are stored as Archiving, and so are due for the dead-letter topic.
     pub(super) dead: BTreeSet<Offset>,
+    pub(super) joined: BTreeSet<Offset>,
     pub(super) dirty: BTreeSet<Offset>,
     pub(super) writing: BTreeSet<Offset>,
     pub(super) expiries: BTreeSet<(Instant, Offset)>,
+    pub(super) pause_ends: BTreeSet<(Instant, Offset)>,
     pub(super) finished: i64,
     pub(super) acquired: i64,
+    /// Offsets that are acquired or frozen.
+    pub(super) locked: i64,
+    /// The most ranges that there can be without a further first delivery. Each delivered record
+    /// that is not settled may become a range of its own.
+    pub(super) weight: i64,
 }
 
 impl Indexes {
     fn replace(&mut self, first: Offset, old: Marks, new: Marks) {
         for (index, was, is) in [
-            (&mut self.available, old.is_available, new.is_available),
+            (&mut self.fresh, old.is_fresh, new.is_fresh),
+            (&mut self.due, old.is_due, new.is_due),
+            (&mut self.paused, old.pause_end.is_some(), new.pause_end.is_some()),
             (&mut self.dead, old.is_dead, new.is_dead),
+            (&mut self.joined, old.is_joined, new.is_joined),
             (&mut self.dirty, old.is_dirty, new.is_dirty),
             (&mut self.writing, old.is_writing, new.is_writing),
         ] {
@@ -122,14 +176,21 @@ impl Indexes {
                 index.remove(&first);
             }
         }
-        if old.expiry != new.expiry {
-            if let Some(expiry) = old.expiry {
-                self.expiries.remove(&(expiry, first));
+        for (index, was, is) in [
+            (&mut self.expiries, old.expiry, new.expiry),
+            (&mut self.pause_ends, old.pause_end, new.pause_end),
+        ] {
+            if was != is {
+                if let Some(time) = was {
+                    index.remove(&(time, first));
+                }
+                index.extend(is.map(|time| (time, first)));
             }
-            self.expiries.extend(new.expiry.map(|expiry| (expiry, first)));
         }
         self.finished += new.finished - old.finished;
         self.acquired += new.acquired - old.acquired;
+        self.locked += new.locked - old.locked;
+        self.weight += new.weight - old.weight;
     }
 }
 
@@ -226,6 +287,38 @@ impl Ranges {
         }
     }
 
+    /// Joins the range at `first` with its neighbours, as far as they are all settled. No write
+    /// may be in flight.
+    ///
+    /// The coordinator joins only ranges of one delivery count and state, and the higher of two
+    /// wins there. So if the ranges differ, the next write gives all their offsets the highest.
+    pub(super) fn join_settled(&mut self, mut first: Offset) {
+        if !self.get(first).is_some_and(Range::is_settled) {
+            return;
+        }
+        while let Some((&before, range)) = self.all.range(..first).next_back()
+            && range.is_settled()
+        {
+            first = before;
+        }
+        loop {
+            let next = self.all[&first].end;
+            if !self.get(next).is_some_and(Range::is_settled) {
+                return;
+            }
+            let other = self.all.remove(&next).expect("a range starts there");
+            self.indexes.replace(next, Marks::of(next, &other), Marks::default());
+            self.update(first, |range| {
+                let own = (range.delivery_count, range.state);
+                let added = (other.delivery_count, other.state);
+                let least = if own == added { Durability::Stored } else { Durability::Joined };
+                range.durability = range.durability.max(other.durability).max(least);
+                (range.delivery_count, range.state) = own.max(added);
+                range.end = other.end;
+            });
+        }
+    }
+
     /// Forgets the offsets below `start`.
     pub(super) fn start_at(&mut self, start: Offset) {
         self.split(start);
@@ -245,6 +338,8 @@ impl Ranges {
             let is_frozen = range.lock.is_some() && !is_acquired;
             assert!(!is_acquired || range.lock.is_some(), "{range:?} has no holder");
             assert!(!is_frozen || range.durability != Durability::Stored, "{range:?} is frozen");
+            let may_wait = range.state == DeliveryState::Available && range.delivery_count > 0;
+            assert!(range.pause.is_none() || may_wait, "{range:?} is paused");
             indexes.replace(*first, Marks::default(), Marks::of(*first, range));
             next = range.end;
         }

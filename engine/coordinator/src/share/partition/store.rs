@@ -5,6 +5,7 @@ use crate::id::Offset;
 use crate::limits::HIGHEST_END;
 use crate::share::partition::ranges::{Durability, Range, Ranges};
 use crate::share::partition::{Discards, SharePartition};
+use crate::share::settings::ShareGroupConfig;
 use crate::share::state::NO_START;
 use crate::share::{DeliveryState, StateBatch};
 
@@ -121,6 +122,9 @@ impl SharePartition {
         if !self.has_changes() {
             return None;
         }
+        while let Some(&first) = self.ranges.indexes().joined.first() {
+            self.ranges.update(first, |range| range.durability = Durability::Dirty);
+        }
         let (start, mut batches) = (self.horizon, Vec::new());
         while let Some(&first) = self.ranges.indexes().dirty.first() {
             self.ranges.update(first, |range| {
@@ -138,16 +142,22 @@ impl SharePartition {
     }
 
     /// The write in flight is durable: its frozen ranges take their new states.
-    pub fn commit_write(&mut self) {
+    pub fn commit_write(&mut self, config: &ShareGroupConfig) {
         (self.stored.start, self.stored.has_finished) =
             self.writing.take().expect("a write is in flight");
+        let mut written = Vec::new();
         while let Some(&first) = self.ranges.indexes().writing.first() {
             self.ranges.update(first, |range| {
                 range.durability = Durability::Stored;
                 range.lock.take_if(|_| range.state != DeliveryState::Acquired);
             });
+            written.extend(config.backoff.map(|_| first));
         }
         self.advance();
+        // While a record waits, the start offset does not remove the finished ranges behind it.
+        for first in written {
+            self.ranges.join_settled(first);
+        }
     }
 
     /// The write in flight has failed, though it may yet take effect. Its frozen ranges return to
@@ -161,7 +171,7 @@ impl SharePartition {
                     if !matches!(range.state, DeliveryState::Available | DeliveryState::Acquired) {
                         range.in_doubt = Some((range.delivery_count, range.state));
                     }
-                    range.state = DeliveryState::Acquired;
+                    (range.state, range.pause) = (DeliveryState::Acquired, None);
                 }
             });
         }

@@ -1,6 +1,6 @@
 //! What a group's configs, the broker's dynamic configs and the feature level make of the settings.
 
-use super::{OffsetReset, ShareGroupConfig, ShareSettings};
+use super::{Backoff, OffsetReset, ShareGroupConfig, ShareSettings};
 use crate::metadata::image::{Image, SHARE_VERSION};
 use crate::metadata::record::{ConfigRecord, ConfigResource, Record};
 
@@ -27,7 +27,7 @@ fn a_groups_configs_count_within_the_brokers_bounds() {
     type Change = fn(&mut ShareGroupConfig);
     let cases: [(&[&str], Change); 10] = [
         (&["g share.record.lock.duration.ms= 2000"], |it| it.lock_ms = 2_000),
-        (&["g share.delivery.count.limit=25"], |it| it.delivery_limit = 10),
+        (&["g share.delivery.count.limit=26"], |it| it.delivery_limit = 25),
         (&["g share.partition.max.record.locks=1"], |it| it.max_record_locks = 100),
         (&["g share.auto.offset.reset=earliest"], |it| it.offset_reset = OffsetReset::Earliest),
         (&[], |it| it.is_read_committed = true),
@@ -46,6 +46,24 @@ fn a_groups_configs_count_within_the_brokers_bounds() {
         let mut expected = ShareGroupConfig::default();
         change(&mut expected);
         assert_eq!(config(2, entries), expected, "{entries:?}");
+    }
+}
+
+#[test]
+fn a_backoff_doubles_up_to_a_maximum_that_is_never_below_the_first_pause() {
+    let first = "g share.delivery.backoff.ms=1000";
+    // The entries; then the pauses after 1, 2 and 1,000 deliveries.
+    let cases: [(&[&str], _); 6] = [
+        (&["g share.delivery.backoff.max.ms=5"], None),
+        (&["g share.delivery.backoff.ms=0"], None),
+        (&[first], Some([1_000, 2_000, 300_000])),
+        (&[first, "g share.delivery.backoff.max.ms=1500"], Some([1_000, 1_500, 1_500])),
+        (&[first, "g share.delivery.backoff.max.ms=0"], Some([1_000; 3])),
+        (&["g share.delivery.backoff.ms=2147483647"], Some([2_147_483_647; 3])),
+    ];
+    for (entries, expected) in cases {
+        let pauses = |backoff: Backoff| [1, 2, 1_000].map(|count| backoff.pause_ms(count));
+        assert_eq!(config(2, entries).backoff.map(pauses), expected, "{entries:?}");
     }
 }
 

@@ -1,10 +1,14 @@
-//! A worker that calls rarely, while the share coordinator is slow or its state is reset.
+//! A worker that calls rarely, while the share coordinator is slow, its state is reset, or a
+//! record is in back-off.
 
 use super::*;
 use crate::id::LeaderEpoch;
 use crate::io::share::{
     AcknowledgeType, AcknowledgementBatch, Acquire, Acquired, ShareCall, ShareReply, ShareRequest,
 };
+use crate::metadata::image::Image;
+use crate::metadata::record::{ConfigRecord, ConfigResource, Record};
+use crate::share::settings::BACKOFF_CONFIG;
 use crate::share::state::{Reply as StateReply, Request as StateRequest};
 
 /// A shard whose share coordinator responds after a delay.
@@ -14,6 +18,8 @@ struct Rig {
     /// The state epoch and the start offset at the coordinator.
     stored: (i32, Offset),
     replies: VecDeque<(Instant, CallId, StateReply)>,
+    /// Another setup than the world's, for the group's configs.
+    setup: Option<ShardSetup>,
 }
 
 pub(super) fn reply_to(request: &StateRequest) -> StateReply {
@@ -46,13 +52,46 @@ impl Rig {
     fn new(delay_ms: u64, start: Offset) -> Rig {
         let mut world = World::new(setup(1, 1));
         (0..2).for_each(|_| assert_eq!(world.produce(append(0, 10)), Some(Ok(()))));
-        Rig { world, delay_ms, stored: (1, start), replies: VecDeque::new() }
+        Rig { world, delay_ms, stored: (1, start), replies: VecDeque::new(), setup: None }
+    }
+
+    /// The group has a back-off of a second.
+    fn with_backoff() -> Rig {
+        let mut image = Image::default();
+        let record = ConfigRecord {
+            resource: ConfigResource::Group,
+            resource_name: "g".to_owned(),
+            name: BACKOFF_CONFIG.to_owned(),
+            value: Some("1000".to_owned()),
+        };
+        image.replay(&Record::Config(record)).expect("a config");
+        let setup = Some(ShardSetup { image: Arc::new(image), ..setup(1, 1) });
+        Rig { setup, ..Rig::new(1, Offset::ZERO) }
+    }
+
+    /// Ends the session, and lets 10 ms and then so many more pass.
+    fn close(&mut self, ms: u64) {
+        self.turn(Some(call(ShareRequest::Close)));
+        self.world.fx.replies.clear();
+        (0..9).for_each(|_| self.turn(None));
+        self.world.now.instant = self.world.now.instant.plus_ms(ms);
+        (0..10).for_each(|_| self.turn(None));
+    }
+
+    /// The share-partitions in memory, and the loads so far.
+    fn loaded(&mut self) -> (u64, u64) {
+        let mut counts = None;
+        self.world.act(|shard, _| counts = Some(shard.delivery.counts()));
+        counts.map(|counts| (counts.partitions, counts.loads)).expect("the shard has acted")
     }
 
     /// Runs one turn, after which a millisecond passes.
     fn turn(&mut self, request: Option<Request>) {
-        let Rig { world, delay_ms, stored, replies } = self;
+        let Rig { world, delay_ms, stored, replies, setup } = self;
         world.act(|shard, cx| {
+            if let Some(setup) = setup {
+                cx.placement = Arc::new(setup.placement());
+            }
             if let Some(request) = request {
                 shard.home.on_request(Ticket(0), request, &shard.partitions, cx);
             }
@@ -128,4 +167,27 @@ fn an_acceptance_below_the_start_offset_is_not_confirmed_after_a_reset() {
         };
         assert_eq!(results[0].is_ok(), is_confirmed, "{results:?}");
     }
+}
+
+#[test]
+fn a_waiting_poll_gets_a_record_when_its_pause_ends() {
+    let mut rig = Rig::with_backoff();
+    assert_eq!(rig.poll(0).0, 1);
+    rig.close(0);
+    assert_eq!(rig.poll(0).0, 1, "the second record does not wait for the first");
+    let (records, ms) = rig.poll(5_000);
+    assert!(records == 1 && (950..1_200).contains(&ms), "{records} after {ms} virtual ms");
+}
+
+#[test]
+fn pauses_outlast_sessions_and_the_cache_but_not_a_reset() {
+    let mut rig = Rig::with_backoff();
+    assert_eq!(rig.poll(0).0, 1);
+    rig.close(5_000);
+    assert_eq!([0; 3].map(|wait_ms| rig.poll(wait_ms).0), [1, 1, 0]);
+    rig.close(61_000);
+    assert_eq!(rig.loaded(), (1, 1));
+    rig.stored = (2, Offset::ZERO);
+    rig.close(61_000);
+    assert_eq!(rig.loaded(), (0, 1));
 }

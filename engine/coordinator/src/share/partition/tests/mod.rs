@@ -1,12 +1,13 @@
 //! Scenarios of one share-partition, Kafka's fixed bugs among them.
 
+mod backoff;
 mod model;
 
 use super::AcknowledgeType::{Accept, Gap, Reject, Release, Renew};
 use super::*;
 use crate::share::DeliveryState::{Acknowledged, Archived, Archiving, Available};
 use crate::share::StateBatch;
-use crate::share::settings::{DeadLetterConfig, ShareGroupConfig};
+use crate::share::settings::{Backoff, DeadLetterConfig, ShareGroupConfig};
 
 /// Batches of ten bytes with these offsets, as `first..end`.
 fn log(batches: &[(i64, i64)]) -> Vec<Extent> {
@@ -38,17 +39,19 @@ struct Queue {
     state: SharePartition,
     config: ShareGroupConfig,
     log: Vec<Extent>,
+    now: Instant,
 }
 
 impl Queue {
     fn new(batches: &[(i64, i64)]) -> Queue {
         let state = SharePartition::load(Offset(0), &[]);
-        Queue { state, config: ShareGroupConfig::default(), log: log(batches) }
+        Queue { state, config: ShareGroupConfig::default(), log: log(batches), now: Instant(0) }
     }
 
     fn fetch(&mut self, member: &str, mut demand: Demand) -> Vec<(i64, i64, i16)> {
         let lock = Lock { member: member.into(), since: Instant(0), until: Instant(100) };
-        let taken = self.state.acquire(&self.log, &mut demand, &lock, &self.config);
+        let source = Source { from: Offset(0), extents: &self.log };
+        let taken = self.state.acquire(&[source], &mut demand, &lock, &self.config);
         self.state.check();
         taken.ranges.iter().map(|one| (one.first.0, one.last.0, one.delivery_count)).collect()
     }
@@ -64,14 +67,15 @@ impl Queue {
             types: types.to_vec(),
         });
         let batches: Vec<_> = batches.collect();
-        let result = self.state.acknowledge(member, &batches, Instant(200), &self.config);
+        let result =
+            self.state.acknowledge(member, &batches, (self.now, Instant(200)), &self.config);
         self.state.check();
         result
     }
 
     fn write(&mut self) -> (i64, i32, Vec<StateBatch>) {
         let changes = self.state.begin_write().expect("something has changed");
-        self.state.commit_write();
+        self.state.commit_write(&self.config);
         self.state.check();
         (changes.start.0, changes.delivery_complete_count, changes.batches)
     }
@@ -275,7 +279,7 @@ fn a_deleted_record_gets_its_letter_and_is_not_delivered_again() {
 #[test]
 fn a_member_that_accepts_every_second_record_of_a_huge_batch_holds_a_bounded_window() {
     let mut queue = Queue::new(&[(0, 10_000_000)]);
-    let last = i64::from(queue.config.max_record_locks) + acquire::OVERRUN - 1;
+    let last = i64::from(queue.config.max_record_locks) + window::OVERRUN - 1;
     assert_eq!(queue.fetch("a", demand(500, false)), [(0, last, 1)]);
     let acks: Vec<_> = (1..=last).step_by(2).map(|at| (at, at, &[Accept][..])).collect();
     queue.settle("a", &acks);
@@ -297,7 +301,7 @@ fn kafka_19953_all_records_of_a_member_return_from_a_shared_batch() {
     for member in ["a", "b", "a"] {
         queue.exactly(member, 3);
     }
-    queue.state.release_all("a", &queue.config);
+    queue.state.release_all("a", queue.now, &queue.config);
     assert_eq!(queue.exactly("c", 9), [(0, 2, 2), (6, 8, 2)]);
 }
 
@@ -373,7 +377,7 @@ fn every_record_without_an_acceptance_or_a_letter_is_reported_once() {
         queue.settle("a", &[(0, 0, &[Reject])]);
     };
     let expire: Step = |queue| _ = queue.state.expire(Instant(100), &queue.config);
-    let leave: Step = |queue| queue.state.release_all("a", &queue.config);
+    let leave: Step = |queue| queue.state.release_all("a", queue.now, &queue.config);
     let delete: Step = |queue| {
         queue.settle("a", &[(1, 2, &[Accept])]);
         queue.state.pass_deleted(Offset(7), &queue.config);

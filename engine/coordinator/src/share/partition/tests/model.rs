@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::*;
 
 const MEMBERS: [&str; 3] = ["a", "b", "c"];
-const LOCK_US: u64 = 50;
+const LOCK_TICKS: u64 = 50;
 
 #[test]
 fn no_accepted_record_returns_and_no_other_is_skipped() {
@@ -21,12 +21,25 @@ fn no_accepted_record_returns_and_no_other_is_skipped() {
     assert!(confirmed > 2_000 && exhausted > 200, "{confirmed} confirmed, {exhausted} exhausted");
 }
 
+#[test]
+fn with_a_backoff_no_record_returns_early_either() {
+    let mut retries = 0;
+    for seed in 1..=200 {
+        let mut world = World { tick_us: 50, ..World::new(seed) };
+        world.queue.config.backoff = Some(Backoff { first_ms: 1, max_ms: 4 });
+        (0..500).for_each(|_| world.step());
+        world.drain();
+        retries += world.retries;
+    }
+    assert!(retries > 2_000, "{retries} retries");
+}
+
 /// The coordinator's state: a start, and a count and a state for each offset.
 #[derive(Default)]
-struct Store(i64, BTreeMap<i64, (i16, DeliveryState)>);
+pub(super) struct Store(i64, BTreeMap<i64, (i16, DeliveryState)>);
 
 impl Store {
-    fn apply(&mut self, changes: &Changes) {
+    pub(super) fn apply(&mut self, changes: &Changes) {
         self.0 = self.0.max(changes.start.0);
         for batch in &changes.batches {
             assert!(batch.first >= changes.start && batch.state != DeliveryState::Acquired);
@@ -35,6 +48,13 @@ impl Store {
                 *known = (*known).max((batch.delivery_count, batch.state));
             }
         }
+    }
+
+    /// The number of its batches, in which neighbours of one count and state are joined.
+    pub(super) fn batches(&self) -> usize {
+        let is_first =
+            |(at, known): &(&i64, &(i16, DeliveryState))| self.1.get(&(**at - 1)) != Some(*known);
+        self.1.range(self.0..).filter(is_first).count()
     }
 
     fn load(&self) -> SharePartition {
@@ -50,6 +70,7 @@ struct World {
     queue: Queue,
     store: Store,
     now: u64,
+    tick_us: u64,
     log_start: i64,
     /// The write in flight with the acceptances that wait for it, and those for the next write.
     writing: Option<(Changes, Vec<i64>)>,
@@ -64,6 +85,9 @@ struct World {
     /// Offsets that a member has accepted or rejected, with or without a confirmation.
     given_up: BTreeSet<i64>,
     exhausted: BTreeSet<i64>,
+    /// The earliest time at which each record's pause can have begun.
+    ended: BTreeMap<i64, u64>,
+    retries: u64,
 }
 
 impl World {
@@ -74,6 +98,7 @@ impl World {
             queue: Queue::new(&[]),
             store: Store::default(),
             now: 0,
+            tick_us: 1,
             log_start: 0,
             writing: None,
             waiting: Vec::new(),
@@ -83,6 +108,8 @@ impl World {
             confirmed: BTreeSet::new(),
             given_up: BTreeSet::new(),
             exhausted: BTreeSet::new(),
+            ended: BTreeMap::new(),
+            retries: 0,
         };
         let mut end = 0;
         for at in 0..40 {
@@ -119,7 +146,12 @@ impl World {
                 self.pass(time);
             }
             86..89 => {
-                self.queue.state.release_all(MEMBERS[member], &self.queue.config);
+                let Queue { state, config, .. } = &mut self.queue;
+                state.release_all(MEMBERS[member], Instant(self.now), config);
+                let held = self.locks.iter().filter(|(_, (holder, _))| *holder == member);
+                for at in Vec::from_iter(held.map(|(at, _)| *at)) {
+                    self.end_delivery(at);
+                }
                 self.locks.retain(|_, (holder, _)| *holder != member);
             }
             89..94 => self.bury(),
@@ -132,21 +164,28 @@ impl World {
         }
         self.queue.state.check();
         let (ranges, most) = (&self.queue.state.ranges, self.queue.config.max_record_locks);
-        let count = ranges.between(ranges.start(), ranges.end()).count();
-        assert!(count <= 2 * most as usize + 10, "seed {}: {count} ranges", self.seed);
+        let count = ranges.between(ranges.start(), ranges.end()).count() as i64;
+        let bounded = self.queue.config.backoff.map_or(count, |_| ranges.indexes().locked);
+        assert!(bounded <= 2 * i64::from(most) + 10, "seed {}: {bounded}", self.seed);
+        assert!(count <= ranges.indexes().weight, "seed {}: {count} ranges", self.seed);
+    }
+
+    fn end_delivery(&mut self, at: i64) {
+        self.ended.entry(at).and_modify(|time| *time = self.now.min(*time));
     }
 
     fn fetch(&mut self, member: usize) {
         let (records, is_exact) = (1 + self.below(12) as u32, self.below(2) == 0);
         let mut demand = Demand { bytes: self.below(60), ..demand(records, is_exact) };
         let (read, is_lost) = (1 + self.below(5) as usize, self.below(10) == 0);
-        let Queue { state, config, log } = &mut self.queue;
+        let Queue { state, config, log, .. } = &mut self.queue;
         state.pass_deleted(Offset(self.log_start), config);
         let Some(next) = state.next_offset(config) else { return };
         let log = &log[log.partition_point(|extent| extent.end <= next)..];
-        let (since, until) = (Instant(self.now), Instant(self.now + LOCK_US));
+        let (since, until) = (Instant(self.now), Instant(self.now + LOCK_TICKS * self.tick_us));
         let lock = Lock { member: MEMBERS[member].into(), since, until };
-        let taken = state.acquire(&log[..read.min(log.len())], &mut demand, &lock, config);
+        let source = Source { from: next, extents: &log[..read.min(log.len())] };
+        let taken = state.acquire(&[source], &mut demand, &lock, config);
         if is_lost {
             return state.undo(MEMBERS[member], &taken.ranges);
         }
@@ -156,12 +195,18 @@ impl World {
                 let what = format!("seed {}, offset {at}", self.seed);
                 let batch =
                     log.iter().find(|one| one.first.0 <= at && at < one.end.0).expect(&what);
-                let is_sent = taken.bytes.iter().any(|sent| sent.contains(&batch.bytes.start));
+                let is_sent = taken.bytes.iter().any(|sent| sent.1.contains(&batch.bytes.start));
                 assert!(is_sent && !batch.is_aborted && at >= self.log_start, "{what}");
                 assert!(!self.confirmed.contains(&at), "{what} was accepted");
                 assert!(range.delivery_count <= config.delivery_limit, "{what}");
                 let before = self.locks.insert(at, (member, until.0));
                 assert!(before.is_none_or(|(_, until)| until <= self.now), "{what} is locked");
+                let ended = self.ended.insert(at, until.0);
+                if let Some(backoff) = config.backoff.filter(|_| range.delivery_count > 1) {
+                    let pause_us = 1_000 * backoff.pause_ms(range.delivery_count - 1);
+                    assert!(ended.expect(&what) + pause_us <= self.now, "{what} is early");
+                    self.retries += 1;
+                }
                 if range.delivery_count == config.delivery_limit {
                     self.exhausted.insert(at);
                 }
@@ -181,10 +226,12 @@ impl World {
         let kinds = [Accept, Accept, Accept, Accept, Release, Release, Reject, Renew];
         let bound = if only_accepts { 1 } else { 8 };
         let types: Vec<_> = (0..run).map(|_| kinds[self.below(bound) as usize]).collect();
-        let (last, renewed) = (Offset(first + run as i64 - 1), self.now + LOCK_US);
+        let (last, renewed) =
+            (Offset(first + run as i64 - 1), self.now + LOCK_TICKS * self.tick_us);
         let batch = [AcknowledgementBatch { first: Offset(first), last, types: types.clone() }];
         let Queue { state, config, .. } = &mut self.queue;
-        let result = state.acknowledge(MEMBERS[member], &batch, Instant(renewed), config);
+        let times = (Instant(self.now), Instant(renewed));
+        let result = state.acknowledge(MEMBERS[member], &batch, times, config);
         let Ok(must_wait) = result else { return };
         for (at, kind) in (first..).zip(types) {
             if kind == Renew {
@@ -193,6 +240,7 @@ impl World {
                 continue;
             }
             self.locks.remove(&at);
+            self.end_delivery(at);
             self.given_up.extend((kind != Release).then_some(at));
             match kind {
                 Accept if must_wait => self.waiting.push(at),
@@ -211,7 +259,7 @@ impl World {
             }
             Some((changes, accepted)) => {
                 self.store.apply(&changes);
-                self.queue.state.commit_write();
+                self.queue.state.commit_write(&self.queue.config);
                 self.confirmed.extend(accepted);
             }
             None => match (self.queue.state.begin_write(), std::mem::take(&mut self.waiting)) {
@@ -221,8 +269,9 @@ impl World {
         }
     }
 
-    fn pass(&mut self, time: u64) {
-        self.now += time;
+    fn pass(&mut self, ticks: u64) {
+        self.now += ticks * self.tick_us;
+        self.queue.state.resume(Instant(self.now));
         self.queue.state.expire(Instant(self.now), &self.queue.config);
     }
 
@@ -238,6 +287,8 @@ impl World {
         }
         (self.waiting, self.late, self.locks) = Default::default();
         self.queue.state = self.store.load();
+        self.queue.state.begin_backoff(Instant(self.now), &self.queue.config);
+        self.ended.values_mut().for_each(|time| *time = self.now);
         self.queue.state.pass_deleted(Offset(self.log_start), &self.queue.config);
     }
 
@@ -249,7 +300,7 @@ impl World {
                 break;
             }
             assert!(round < 5_000, "seed {} is stuck: {:?}", self.seed, self.queue.state);
-            self.pass(LOCK_US);
+            self.pass(LOCK_TICKS);
             self.held[0].clear();
             self.fetch(0);
             while !self.held[0].is_empty() {
