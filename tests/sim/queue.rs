@@ -7,6 +7,7 @@
 
 mod group;
 mod losses;
+mod pauses;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,6 +40,7 @@ pub(crate) struct QueuePlan {
     pub(crate) settings: ShareSettings,
     /// Whether the workers are members at the group coordinator.
     pub(crate) has_members: bool,
+    pub(crate) has_backoff: bool,
     /// One step in so many of a worker with locks begins a reset or deletion; 0 is none.
     change_odds: u64,
 }
@@ -59,7 +61,8 @@ impl QueuePlan {
             ..ShareSettings::default()
         };
         settings.state.updates_per_snapshot = rng.pick(&[2, 10, 500]);
-        QueuePlan { settings, has_members: false, change_odds: rng.pick(&[0, 0, 5, 20]) }
+        let change_odds = rng.pick(&[0, 0, 5, 20]);
+        QueuePlan { settings, has_members: false, has_backoff: false, change_odds }
     }
 }
 
@@ -67,6 +70,8 @@ impl QueuePlan {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Turn<'a> {
     pub(crate) image: &'a Arc<Image>,
+    /// The true time, in microseconds.
+    pub(crate) now: u64,
     /// The deadline of an acquisition that waits.
     pub(crate) deadline: Instant,
     /// Whether the worker accepts all records, and looks for the end of the queue.
@@ -102,6 +107,7 @@ struct Entry {
     confirmed: Option<u64>,
     /// Whether the share state has lost records since the first attempt to finish it.
     is_state_lost: bool,
+    last: Option<pauses::Delivery>,
 }
 
 /// A request in flight.
@@ -132,6 +138,9 @@ struct Worker {
     /// The end of the log, if the leader has just shown the start offset there.
     end: Option<Offset>,
     sent: Option<Sent>,
+    sent_at: u64,
+    /// The offsets and delivery counts that its last acknowledgement has released.
+    released: BTreeMap<Offset, i16>,
 }
 
 /// One share-partition.
@@ -139,6 +148,7 @@ struct Worker {
 pub(crate) struct Queue {
     group: Group,
     delivery_limit: u32,
+    has_backoff: bool,
     change_odds: u64,
     /// Whether records were delivered, and no worker has found the queue drained since.
     pub(crate) is_at_work: bool,
@@ -181,6 +191,7 @@ impl Queue {
         Queue {
             group: Group::new(key, plan.has_members),
             delivery_limit: plan.settings.delivery_limit.default.unsigned_abs(),
+            has_backoff: plan.has_backoff,
             change_odds: plan.change_odds,
             is_at_work: false,
             reuses_offsets: false,
@@ -221,7 +232,7 @@ impl Queue {
         } else {
             self.work(who, turn, rng)
         };
-        self.workers[who].sent = Some(sent);
+        (self.workers[who].sent, self.workers[who].sent_at) = (Some(sent), turn.now);
         Some(routed)
     }
 
@@ -247,6 +258,7 @@ impl Queue {
             (ShareRequest::Close, Sent::Other)
         } else if !held.is_empty() && (turn.is_draining || !rng.one_in(10)) {
             let batches = Vec::from_iter(held.iter().map(|r| draw_batch(r, turn.is_draining, rng)));
+            worker.released = pauses::released(&held, &batches);
             let runs = batches.iter().flat_map(AcknowledgementBatch::runs);
             let finishing = runs
                 .filter(|run| matches!(run.2, AcknowledgeType::Accept | AcknowledgeType::Reject));
@@ -288,7 +300,7 @@ impl Queue {
     pub(crate) fn on_reply(
         &mut self,
         who: usize,
-        reply: Reply,
+        (reply, now): (Reply, u64),
         is_current: bool,
     ) -> Result<Progress, String> {
         match (self.workers[who].sent.take(), reply) {
@@ -305,13 +317,18 @@ impl Queue {
                 }
             }
             (Some(Sent::Acquire(number)), Reply::Share(ShareReply::Acquired(mut results))) => {
-                return self.on_acquired(who, results.remove(0), (number, is_current));
+                let progress = self.on_acquired(who, results.remove(0), (number, is_current))?;
+                if is_current && progress == Progress::Acquired {
+                    self.check_pauses(who, number, now)?;
+                }
+                return Ok(progress);
             }
             (Some(Sent::Acknowledge(finished)), Reply::Share(ShareReply::Acknowledged(all))) => {
                 use ShareError::{InvalidRecordState, InvalidRequest};
                 if !matches!(all[0], Err(InvalidRecordState(_) | InvalidRequest(_))) {
                     self.finish(&finished, all[0].is_ok());
                 }
+                all[0].iter().for_each(|()| self.note_releases(who));
                 if all[0].is_ok() && !finished.is_empty() {
                     return Ok(Progress::Finished);
                 }

@@ -139,7 +139,7 @@ impl Cluster {
         let plan = if seed % 8 == 5 { plan.with_damaged_files() } else { plan };
         let plan = if seed % 4 == 2 { plan.with_defects(&mut setup) } else { plan };
         let plan = if workloads.has_queues {
-            plan.with_queues(&mut Rng::stream(seed, "queues"))
+            plan.with_queues(seed, &mut Rng::stream(seed, "queues"))
         } else {
             plan
         };

@@ -45,7 +45,7 @@ impl Cluster {
 
 impl Plan {
     /// Adds the share workload. Runs end before the first pruning of the share state.
-    pub(super) fn with_queues(mut self, rng: &mut Rng) -> Plan {
+    pub(super) fn with_queues(mut self, seed: u64, rng: &mut Rng) -> Plan {
         self.topics.push(TopicPlan::draw(SHARE_GROUP_STATE, rng));
         if self.topic(COMPACTED).is_none() && rng.one_in(3) {
             self.topics.push(TopicPlan::draw(COMPACTED, rng));
@@ -60,6 +60,7 @@ impl Plan {
             refusal_odds: 0,
         };
         if self.quorum.is_some() {
+            share.queues = share.queues.with_backoff_for(seed);
             self.configure_groups(&mut share, rng);
         }
         share.refusal_odds = rng.pick(&[0, 0, 0, 5]);
@@ -76,6 +77,7 @@ impl Plan {
         share.queues.has_members = self.topic(CONSUMER_OFFSETS).is_some() && !rng.one_in(3);
         share.is_read_committed = self.topic(TRANSACTION_STATE).is_some() && !rng.one_in(4);
         let mut configs = vec![("share.auto.offset.reset", "earliest")];
+        configs.extend_from_slice(share.queues.backoff_configs());
         if !share.is_read_committed {
             configs.push(("share.isolation.level", "read_uncommitted"));
         }

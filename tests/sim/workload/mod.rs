@@ -393,7 +393,7 @@ impl Workload {
                 self.followed(index, &results[0])
             }
             (Wish::Queue(partition, who), Answer::Queue(reply)) => {
-                self.queue(partition).on_reply(who, *reply, true).map(drop)
+                self.queue(partition).on_reply(who, (*reply, now), true).map(drop)
             }
             (Wish::Mirror(index), answer) => self.mirrors().on_answer(index, answer).map(drop),
             (wish, answer) => Err(format!("{wish:?} is answered {answer:?}")),

@@ -18,8 +18,9 @@ use crate::sim::rng::Rng;
 const GROUP: &str = "workers";
 
 /// The workers get the records of all transactions, so the checks excuse no skipped record.
-fn read_uncommitted() -> Request {
-    let to = BTreeMap::from([("share.isolation.level".to_owned(), "read_uncommitted".to_owned())]);
+fn configure(plan: &QueuePlan) -> Request {
+    let all = plan.backoff_configs().iter().chain(&[("share.isolation.level", "read_uncommitted")]);
+    let to = BTreeMap::from_iter(all.map(|&(name, value)| (name.to_owned(), value.to_owned())));
     let (of, from) = (Configured::Group(GROUP.into()), Arc::default());
     let alterations = vec![Alteration { of, from, to: Arc::new(to) }];
     let command = AlterConfigs { alterations, mode: Mode::Apply, max_groups: 1 };
@@ -38,7 +39,7 @@ pub(crate) struct Queues {
 impl Queues {
     pub(crate) fn new(seed: u64) -> Queues {
         let mut rng = Rng::stream(seed, "queues");
-        let mut plan = QueuePlan::draw(&mut rng);
+        let mut plan = QueuePlan::draw(&mut rng).with_backoff_for(seed);
         plan.settings.state.prune_interval_ms = 2_000;
         plan.settings.state.cold_snapshot_interval_ms = 5_000;
         Queues { plan, all: BTreeMap::new(), state_topic: None, rng }
@@ -73,7 +74,8 @@ impl Workload {
             return Some(self.make(model, setting, id, topic, configs));
         }
         if !self.groups.image.configured_groups().any(|group| &**group == GROUP) {
-            return Some(self.ask(setting, read_uncommitted(), Wish::Pin));
+            let request = configure(&queues.plan);
+            return Some(self.ask(setting, request, Wish::Pin));
         }
         let mut partitions = model.partitions(TopicState::Live);
         partitions.retain(|one| !model.is_copied(*one));
@@ -88,7 +90,7 @@ impl Workload {
         let queue = all.entry(partition).or_insert_with(|| Queue::new(key, plan));
         queue.reuses_offsets |= model.topics[&partition.topic].caching;
         let deadline = deadline(setting.now, 100);
-        let turn = Turn { image: &self.groups.image, deadline, is_draining: false };
+        let turn = Turn { image: &self.groups.image, now: setting.now, deadline, is_draining: false };
         let (_, request) = queue.next(who, turn, rng)?;
         Some(self.ask(setting, request, Wish::Queue(partition, who)))
     }

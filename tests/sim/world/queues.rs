@@ -40,11 +40,12 @@ impl World {
         while self.env.now < until {
             let image = self.model.image();
             let deadline = self.node.time(&self.env).instant.plus_ms(100);
-            let turn = Turn { image: &image, deadline, is_draining: true };
+            let turn = Turn { image: &image, now: self.env.now, deadline, is_draining: true };
             let next = self.workload.queue(partition).next(0, turn, &mut self.env.rng.verify);
             let Some((_, request)) = next else { break };
             let Answer::Queue(reply) = self.ask(request)? else { break };
-            match self.workload.queue(partition).on_reply(0, *reply, true).map_err(Halt::Broken)? {
+            let reply = (*reply, self.env.now);
+            match self.workload.queue(partition).on_reply(0, reply, true).map_err(Halt::Broken)? {
                 Progress::Drained(end) => return Ok(end),
                 Progress::None => self.pass(50_000)?,
                 _ => {}

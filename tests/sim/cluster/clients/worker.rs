@@ -35,7 +35,8 @@ impl Client for Worker {
         let key = ShareKey { group: group_of(self.topic, self.index.0).into(), partition };
         cx.audit.queues.entry(partition).or_insert_with(|| Queue::new(key, plan));
         let queue = cx.audit.queue(partition, cx.image);
-        let turn = Turn { image: cx.image, deadline: Instant(100_000), is_draining: cx.is_healed };
+        let (now, deadline) = (cx.now, Instant(100_000));
+        let turn = Turn { image: cx.image, now, deadline, is_draining: cx.is_healed };
         let (target, request) = queue.next(self.who, turn, cx.rng)?;
         let broker = cx.leader(target).unwrap_or_else(|| cx.any_broker());
         self.sent = Some((partition, cx.is_current(broker, target)));
@@ -59,7 +60,7 @@ impl Client for Worker {
             queue.abandon(self.who);
             return Ok(false);
         };
-        match queue.on_reply(self.who, reply, is_current).map_err(Halt::Broken)? {
+        match queue.on_reply(self.who, (reply, cx.now), is_current).map_err(Halt::Broken)? {
             Progress::Drained(end) if is_current => {
                 cx.audit.check_drained((partition, end), plan, cx.counters)?;
                 return Ok(true);
