@@ -90,7 +90,8 @@ impl Workload {
         let queue = all.entry(partition).or_insert_with(|| Queue::new(key, plan));
         queue.reuses_offsets |= model.topics[&partition.topic].caching;
         let deadline = deadline(setting.now, 100);
-        let turn = Turn { image: &self.groups.image, now: setting.now, deadline, is_draining: false };
+        let turn =
+            Turn { image: &self.groups.image, now: setting.now, deadline, is_draining: false };
         let (_, request) = queue.next(who, turn, rng)?;
         Some(self.ask(setting, request, Wish::Queue(partition, who)))
     }
