@@ -14,8 +14,9 @@ const DAY_MS: i64 = 86_400_000;
 
 fn action() -> impl Strategy<Value = Action> {
     let delay = prop_oneof![-50..200_i64, Just(0), Just(DAY_MS)];
+    let delays = prop::collection::vec(prop::option::weighted(0.9, delay), 1..8);
     prop_oneof![
-        6 => prop::collection::vec(prop::option::weighted(0.9, delay), 1..8).prop_map(Action::Append),
+        6 => delays.prop_map(Action::Append),
         8 => (1..4_i64).prop_map(Action::ReadTail),
         3 => Just(Action::AskReread),
         3 => (1..6_i64).prop_map(Action::Reread),
