@@ -17,6 +17,8 @@ use crate::translate::ApiError;
 
 /// The start of the message with which Apache Kafka's controller refuses an unknown config.
 const UNKNOWN_CONFIG: &str = "Unknown topic config name: ";
+/// The same for a controller of Corelog.
+const OWN_UNKNOWN_CONFIG: &str = "Unknown topic config: ";
 
 /// Keeps the resources of a request that have no local result.
 pub(crate) fn retain_undecided<T>(resources: &mut Vec<T>, local: &[LocalResult]) {
@@ -68,12 +70,19 @@ pub(super) fn merge(
     local.into_iter().map(merged).collect()
 }
 
-/// Explains the controller's refusal of a topic config that only Corelog has.
+/// Explains the controller's refusal of a topic config that only Corelog has, or only a later
+/// release than the controller's.
 pub(super) fn explain(code: ErrorCode, message: &mut Option<Str>) {
-    let name = message.as_deref().and_then(|message| message.strip_prefix(UNKNOWN_CONFIG));
-    if let Some(setting) = name.and_then(table::find_topic)
-        && code == ErrorCode::InvalidConfig
-    {
+    let Some(text) = message.as_deref().filter(|_| code == ErrorCode::InvalidConfig) else {
+        return;
+    };
+    if let Some(setting) = text.strip_prefix(OWN_UNKNOWN_CONFIG).and_then(table::find_topic) {
+        *message = Some(Str::from(format!(
+            "{OWN_UNKNOWN_CONFIG}{}. This broker has that config, but the active controller runs \
+             an earlier release; upgrade all nodes first.",
+            setting.name
+        )));
+    } else if let Some(setting) = text.strip_prefix(UNKNOWN_CONFIG).and_then(table::find_topic) {
         let default = setting.scope.inherits_from().first().copied();
         let instead = default.map(|name| format!(", or set the brokers' default {name}"));
         *message = Some(Str::from(format!(

@@ -109,3 +109,15 @@ fn only_the_refusal_of_a_config_that_corelog_has_is_explained() {
         assert_eq!(message.contains("default log.write.caching"), is_explained, "{sent}");
     }
 }
+
+#[test]
+fn a_config_that_an_earlier_controller_lacks_asks_for_the_upgrade() {
+    for (name, is_explained) in [("delivery.target.topic", true), ("delivery.target", false)] {
+        let sent = format!("Unknown topic config: {name}");
+        let mut message = Some(sent.as_str().into());
+        configs::explain(ErrorCode::InvalidConfig, &mut message);
+        let message = message.unwrap();
+        assert!(message.starts_with(&sent));
+        assert_eq!(message.contains("upgrade all nodes first"), is_explained, "{sent}");
+    }
+}
