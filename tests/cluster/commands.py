@@ -94,8 +94,8 @@ def tool(stage: Stage, main: str, *arguments: str) -> str:
     return stage.cluster.tool(main, "--bootstrap-server", stage.cluster.bootstrap, *arguments)
 
 
-def expect_refusal(stage: Stage, words: str, reason: str) -> None:
-    done = subprocess.run(command(stage, words), text=True, check=False, capture_output=True,
-                          timeout=COMMAND_S)
+def expect_refusal(stage: Stage, words: str, reason: str, *first: Node) -> None:
+    done = subprocess.run(command(stage, words, *first), text=True, check=False,
+                          capture_output=True, timeout=COMMAND_S)
     stage.note(f"corelog {words}: {done.stdout}{done.stderr}")
     assert done.returncode == 1 and reason in done.stderr, f"corelog {words}: {done}"

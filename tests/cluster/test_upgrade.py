@@ -11,16 +11,14 @@ from .commands import ask, await_health, corelog, expect_refusal
 from .launch import ARRANGEMENTS
 from .nodes import CorelogNode, Node, kill_together
 from .plans import Plan, on
-from .queue_stage import QUEUE_SETTINGS, QueueStage
+from .queue_stage import QueueStage
 from .stage import Stage
-from .upgrading import QUEUES, RELEASE, SINGLE, TIERS, leading, restart
+from .upgrading import QUEUES, RELEASE, SINGLE, TIERS, UNPRUNED, leading, restart
 
 RELEASE_LEVEL, NEWEST_LEVEL = 30, 33
 RAISE = f"feature upgrade metadata.version={NEWEST_LEVEL}"
 RAISE_GROUPS = "feature upgrade share.version=2 streams.version=1"
 DENY_RANGE = "acl add --principal * --deny --host 192.0.2.0/24 --topic * --operation all"
-# The workload compares the replicas of each topic from offset 0.
-UNPRUNED = QUEUE_SETTINGS | {"share.coordinator.state.topic.prune.interval.ms": 24 * 3600 * 1000}
 
 
 def from_commits(name: str, *commits: str, kind: type[Stage] = Stage,

@@ -10,13 +10,15 @@ from . import CLIENTS
 from .admin import require, until
 from .commands import corelog
 from .nodes import CorelogNode, Node
-from .queue_stage import QueueStage
+from .queue_stage import QUEUE_SETTINGS, QueueStage
 from .stage import Stage
 
 # The first release with queues and the registry; 0.2.0; and 0.1.0, which has no clusters.
 QUEUES, RELEASE, SINGLE = "0dccbc55", "ce72bf86", "fc2dec7"
 # 0.3.0, the first release with tiers, backups and mirrors.
 TIERS = "b83c5c66"
+# The workload compares the replicas of each topic from offset 0.
+UNPRUNED = QUEUE_SETTINGS | {"share.coordinator.state.topic.prune.interval.ms": 24 * 3600 * 1000}
 
 
 @functools.cache

@@ -1,6 +1,7 @@
 """The clusters at both ends of a mirror."""
 
 import dataclasses
+from pathlib import Path
 from typing import Any
 
 from ..launch import ARRANGEMENTS, BROKERS, COMBINED, JAVA, JAVA_BROKERS, OWN, Cluster
@@ -56,10 +57,15 @@ KAFKA = IDLE | {"kinds": ("java",) * 3, "controller_kind": COMBINED, "is_static"
 OLD_KAFKA = IDLE | {"kinds": ("java",) * 3, "make": ZooKeeperCluster}
 
 
-def open_source(stage: Stage, arguments: dict[str, Any], folder: str = "source") -> Stage:
-    """A second cluster, which has its files among those of `stage`, and ends with that."""
+def open_source(stage: Stage, arguments: dict[str, Any], folder: str = "source",
+                binary: Path | None = None) -> Stage:
+    """A second cluster, which has its files among those of `stage`, and ends with that.
+
+    By default it has the binary with which `stage` has started.
+    """
     assert stage.running is not None
-    options = dataclasses.replace(stage.options, directory=stage.cluster.directory / folder)
+    options = dataclasses.replace(stage.options, directory=stage.cluster.directory / folder,
+                                  binary=binary or stage.options.binary)
     source = Stage(options, stage.name, **arguments)
     stage.running.callback(source.close, keeps_files=True)
     source.open()

@@ -14,7 +14,7 @@ from ..mirroring import sites
 from ..mirroring.logs import ends
 from ..nodes import Node, Settings
 from ..stage import Stage
-from .stores import ENVIRONMENT, Minio, install_minio
+from .stores import ENVIRONMENT, URL, Minio, install_minio
 
 SETTINGS = sites.SETTINGS | {
     "remote.log.storage.system.enable": "true", "remote.log.manager.task.interval.ms": 200,
@@ -66,6 +66,16 @@ class Site(Cluster):
         super().close()
         if self.store:
             self.store.close()
+
+
+class SharedDirectory(Site):
+    """All nodes have one directory as their store."""
+
+    def prepare(self) -> None:
+        store = self.directory / "store"
+        store.mkdir()
+        self.corelog_settings = self.corelog_settings | {URL: f"file://{store}"}
+        super().prepare()
 
 
 # Arguments of a `Stage`. A single node without MinIO has its default store.

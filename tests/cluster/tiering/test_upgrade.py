@@ -12,23 +12,12 @@ from ..mirroring.sites import open_source
 from ..plans import staged
 from ..stage import Stage
 from .history import History
-from .sites import BACKUPS, MINIO, SINGLE, THREE, Site, expect_store_errors, topic_id
-from .stores import URL
+from .sites import BACKUPS, MINIO, SINGLE, THREE, SharedDirectory, expect_store_errors, topic_id
 
 DELETED = 7
 
 rolling = functools.partial(staged, **THREE | {"is_loaded": True}, release=upgrading.TIERS,
                             corelog_settings=BACKUPS)
-
-
-class SharedDirectory(Site):
-    """All nodes have one directory as their store."""
-
-    def prepare(self) -> None:
-        store = self.directory / "store"
-        store.mkdir()
-        self.corelog_settings = self.corelog_settings | {URL: f"file://{store}"}
-        super().prepare()
 
 
 def roll(current: Path, stage: Stage) -> None:
