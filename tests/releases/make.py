@@ -8,6 +8,10 @@ node with a tiered topic, a backup in `store/`, and a mirror of the node in `sou
 `data/`, as SIGKILL left it, and `expected.json`, which lists what the clients sent and had
 acknowledged. `cargo test -p corelog --test cli release` opens every fixture. Never regenerate an
 existing one with a later binary.
+
+Since 0.4.0 the single node and the cluster also have holding topics and queues with a back-off.
+Their records must wait until a test releases them, however many years later. So the holding topics
+are paused, and the back-off lasts a day from each start.
 """
 
 import json
@@ -36,6 +40,11 @@ SETTINGS = [
 ]
 TEN_CENTURIES_MS = str(1000 * 365 * 24 * 3600 * 1000)
 NODES = (1, 2, 3)
+# Time enough to pause a holding topic before such a record is due.
+SOON_MS = 60_000
+# A scheduler learns of a pause and stores its progress within this time.
+SCHEDULER_S = 5
+TRANSACTION_SETTING = "transaction.state.log.num.partitions=2"
 HOST = "127.0.6.1"
 CLUSTER_SETTINGS = [
     "process.roles=broker,controller",
@@ -124,10 +133,18 @@ def has_queues(binary):
     return subprocess.run([binary, "help", "schema"], capture_output=True).returncode == 0
 
 
+def has_schedules(binary):
+    """Holding topics, back-off and `corelog queue` came in one release."""
+    return subprocess.run([binary, "help", "queue"], capture_output=True).returncode == 0
+
+
+def replicas_of(broker):
+    return len(NODES) if isinstance(broker, Cluster) else 1
+
+
 def create_topic(broker, expected, name, configs):
     admin = AdminClient(broker.config)
-    replicas = len(NODES) if isinstance(broker, Cluster) else 1
-    admin.create_topics([NewTopic(name, 1, replicas, config=configs)])[name].result()
+    admin.create_topics([NewTopic(name, 1, replicas_of(broker), config=configs)])[name].result()
     expected["topics"][name] = {"configs": configs, "records": [[]]}
 
 
@@ -150,10 +167,11 @@ def write_purged(binary, broker, expected, data):
     expected["manifest"] = 7
 
 
-def write_queue(binary, broker, expected, name):
-    """A share group and its topic, with finished, released and undelivered records."""
-    create_topic(broker, expected, name, {"retention.ms": "-1"})
-    corelog(binary, broker, f"config set group {name} share.auto.offset.reset=earliest")
+def write_jobs(broker, expected, name):
+    """Leaves finished, released and undelivered jobs in a queue.
+
+    Returns the offset and the delivery count of each next delivery, for the last two kinds.
+    """
     producer, verdicts = Producer(broker.config), "ACCEPT RELEASE REJECT ACCEPT RELEASE".split()
     for verdict in verdicts:
         send(producer, expected, name, 0, verdict)
@@ -166,10 +184,59 @@ def write_queue(binary, broker, expected, name):
         worker.acknowledge(message, AcknowledgeType[verdict])
     assert not any(worker.commit_sync(30).values())
     worker.close()
-    # The offset and the delivery count of each record's next delivery.
     released = [[offset, 2] for offset, verdict in enumerate(verdicts) if verdict == "RELEASE"]
-    waiting = [*released, [send(producer, expected, name, 0, "new"), 1]]
-    expected.setdefault("queues", {})[name] = waiting
+    return released, [[send(producer, expected, name, 0, "new"), 1]]
+
+
+def write_queue(binary, broker, expected, name):
+    create_topic(broker, expected, name, {"retention.ms": "-1"})
+    corelog(binary, broker, f"config set group {name} share.auto.offset.reset=earliest")
+    released, new = write_jobs(broker, expected, name)
+    expected.setdefault("queues", {})[name] = released + new
+
+
+def write_backoff(binary, broker, expected, name):
+    create_topic(broker, expected, name, {"retention.ms": "-1"})
+    corelog(binary, broker,
+            f"queue create {name} --backoff 1d --replication-factor {replicas_of(broker)}")
+    released, new = write_jobs(broker, expected, name)
+    expected.setdefault("backoffs", {})[name] = {"waiting": released, "new": new}
+
+
+def write_schedule(binary, broker, expected, name):
+    """A paused holding topic. Its progress has sent and waiting records in turn."""
+    holding, target = f"{name}-holding", f"{name}-target"
+    create_topic(broker, expected, target, {"retention.ms": "-1"})
+    # The scheduler chooses the offsets and timestamps there.
+    del expected["topics"][target]
+    # The retention has passed for all records, but the grace period keeps the sent ones too.
+    create_topic(broker, expected, holding, {
+        "delivery.target.topic": target, "delivery.max.delay.ms": TEN_CENTURIES_MS,
+        "delivery.grace.ms": TEN_CENTURIES_MS, "retention.ms": "1000"})
+    producer, sent = Producer(broker.config | {"enable.idempotence": True}), ["first", "second"]
+
+    def hold(value, header, due):
+        send(producer, expected, holding, 0, value, (header, str(due)))
+
+    def has_sent():
+        return corelog(binary, broker, f"consume {target}").split() == sent
+
+    # A delay counts from TIMESTAMP, so these have passed.
+    hold("first", "deliver-after", "10m")
+    hold("distant", "deliver-at", "2900-01-01T00:00:00Z")
+    hold("overtaken", "deliver-at", time.time_ns() // 1_000_000 + SOON_MS)
+    hold("second", "deliver-after", "1h30m")
+    wait_until(has_sent)
+    corelog(binary, broker, f"config set topic {holding} delivery.paused=true")
+    expected["topics"][holding]["configs"]["delivery.paused"] = "true"
+    time.sleep(SCHEDULER_S)
+    # Only its offset tells this record from the sent ones.
+    hold("backdated", "deliver-at", TIMESTAMP)
+    send(producer, expected, holding, 0, "untimed")
+    time.sleep(SCHEDULER_S)
+    assert has_sent(), f"{holding} was paused too late"
+    expected.setdefault("schedules", {})[holding] = {
+        "target": target, "sent": sent, "due": ["overtaken", "backdated", "untimed"]}
 
 
 def write_schemas(binary, broker, expected, name):
@@ -192,6 +259,9 @@ def write_services(binary, broker, expected, data, name):
             write_purged(binary, broker, expected, data)
         write_queue(binary, broker, expected, name)
         write_schemas(binary, broker, expected, name)
+    if has_schedules(binary):
+        write_backoff(binary, broker, expected, f"{name}-backoff")
+        write_schedule(binary, broker, expected, name)
 
 
 def write_security(binary, cluster, expected, user):
@@ -207,7 +277,7 @@ def write_security(binary, cluster, expected, user):
 def write_cluster(binary, data):
     """Each quorum directory gets a snapshot, and later entries in its log."""
     expected = {"topics": {}, "groups": {}, "transactions": {}, "aborted": []}
-    settings = [*SETTINGS, "transaction.state.log.num.partitions=2"]
+    settings = [*SETTINGS, TRANSACTION_SETTING]
     settings += QUEUE_SETTINGS if has_queues(binary) else []
     with Cluster(binary, data, settings) as cluster:
         expected |= identity(data / "1")
@@ -255,7 +325,7 @@ def create_topics(broker, expected, has_retention, replicas=1):
         expected["topics"][name] = {"configs": configs, "records": [[] for _ in range(partitions)]}
 
 
-def send(producer, expected, topic, partition, value):
+def send(producer, expected, topic, partition, value, header=("h", "1")):
     """Sends one record, notes it in the format of `corelog consume`, and returns its offset."""
     lines = expected["topics"][topic]["records"][partition]
     key, timestamp, results = f"key-{len(lines)}", TIMESTAMP + len(lines), []
@@ -265,13 +335,13 @@ def send(producer, expected, topic, partition, value):
         key,
         partition,
         timestamp=timestamp,
-        headers={"h": "1"},
+        headers=[header],
         on_delivery=lambda error, message: results.append((error, message.offset())),
     )
     producer.flush()
     [(error, offset)] = results
     assert error is None, error
-    lines.append(f"{offset} {timestamp} {key} h=1 {value}")
+    lines.append(f"{offset} {timestamp} {key} {'='.join(header)} {value}")
     return offset
 
 
@@ -325,6 +395,7 @@ def write_transactions(broker, expected):
 def write_directory(binary, data):
     expected = {"topics": {}, "groups": {}, "transactions": {}, "aborted": []}
     settings = SETTINGS + (QUEUE_SETTINGS if has_queues(binary) else [])
+    settings += [TRANSACTION_SETTING] if has_schedules(binary) else []
     with Broker(binary, data, settings) as broker:
         expected |= identity(data)
         # Format 1 had neither retention nor transactions.
@@ -335,7 +406,7 @@ def write_directory(binary, data):
         write_services(binary, broker, expected, data, "stopped")
         broker.stop()
     # The second run's writes are only in the journal when it is killed.
-    more = [] if is_first else ["transaction.state.log.num.partitions=2"]
+    more = [] if is_first else [TRANSACTION_SETTING]
     with Broker(binary, data, settings + more) as broker:
         write_records(broker, expected)
         commit_offsets(broker, expected)
@@ -368,7 +439,7 @@ def write_site_records(binary, source, broker, expected):
 
 def write_site(binary, data):
     expected = {"topics": {}, "groups": {}, "transactions": {}, "aborted": []}
-    settings = [*SETTINGS, "transaction.state.log.num.partitions=2",
+    settings = [*SETTINGS, TRANSACTION_SETTING,
                 "remote.log.storage.system.enable=true",
                 f"remote.log.storage.url=file://{data.with_name('store')}",
                 "remote.log.backup.interval.ms=1000", "remote.log.manager.task.interval.ms=200",

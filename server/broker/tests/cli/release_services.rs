@@ -1,4 +1,5 @@
-//! The parts of a release's fixture that came after 0.2.0: purged offsets, share state and schemas.
+//! The parts of a release's fixture that came after 0.2.0: purged offsets, share state, holding
+//! topics and schemas.
 
 use std::fs;
 use std::path::Path;
@@ -7,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::broker::{BrokerProcess, corelog, run};
 use crate::releases::Fixture;
-use crate::waits::wait_until;
+use crate::waits::{wait_for, wait_until};
 use crate::{json, printed};
 
 /// The setting that [`check`] needs.
@@ -32,15 +33,71 @@ pub(crate) fn check_manifests(fixture: &Fixture, data: &Path) {
     assert!(has_purged, "{}", data.display());
 }
 
-/// Finishes the queues' jobs and adds a schema, so a fixture passes this only once.
+/// Accepts as many jobs as `expected` has; the offset and the delivery count of each.
+fn take_jobs(broker: &BrokerProcess, name: &str, expected: &Value) -> Vec<[i64; 2]> {
+    let count = expected.as_array().expect("an array").len().to_string();
+    let job = "echo \"[$RECORD_OFFSET, $RECORD_DELIVERY_COUNT]\"";
+    let worker = ["consume", name, "--share-group", name, "--idle", "60s", "--exec", job];
+    let lines = printed(broker.ask(&[&worker[..], &["-n", &count]].concat()));
+    lines.lines().map(|line| serde_json::from_str(line).expect(line)).collect()
+}
+
+/// New jobs pass the failed ones, which wait until their pause is shortened.
+fn check_backoff(broker: &BrokerProcess, name: &str, jobs: &Value) {
+    assert_eq!(json!(take_jobs(broker, name, &jobs["new"])), jobs["new"], "{name}");
+    let count = jobs["waiting"].as_array().expect("an array").len();
+    wait_until(&format!("{count} jobs wait in {name}"), || {
+        let described = json(broker.ask(&["group", "describe", name, "-o", "json"]));
+        described["partitions"][0]["waiting"] == count
+    });
+    printed(broker.ask(&["config", "set", "group", name, "share.delivery.backoff.ms=100"]));
+    let mut retried = take_jobs(broker, name, &jobs["waiting"]);
+    // Jitter decides their order.
+    retried.sort_unstable();
+    assert_eq!(json!(retried), jobs["waiting"], "{name}");
+}
+
+/// Waits until a target has these values among its committed ones, and returns them all.
+fn arrivals(broker: &BrokerProcess, target: &str, wanted: &[&str]) -> Vec<String> {
+    wait_for(&format!("{target} has {wanted:?}"), || {
+        // It fails while a killed scheduler's transaction is open.
+        let output = Some(broker.ask(&["consume", target])).filter(|it| it.status.success())?;
+        let found = Vec::from_iter(printed(output).lines().map(str::to_owned));
+        wanted.iter().all(|value| found.iter().any(|one| one == value)).then_some(found)
+    })
+}
+
+/// A resumed holding topic sends each record that is due, and no sent or distant one.
+fn check_schedule(broker: &BrokerProcess, holding: &str, schedule: &Value) {
+    let target = schedule["target"].as_str().expect("a name");
+    let [sent, due] = ["sent", "due"].map(|kind| {
+        let values = schedule[kind].as_array().expect("an array").iter();
+        Vec::from_iter(values.map(|value| value.as_str().expect("a value")))
+    });
+    assert_eq!(arrivals(broker, target, &sent), sent, "{holding}");
+    printed(broker.ask(&["config", "set", "topic", holding, "--unset", "delivery.paused"]));
+    arrivals(broker, target, &due);
+    // A record that is sent again would come before this one.
+    printed(broker.feed(&["produce", holding, "--deliver-after", "1s"], b"last\n"));
+    let mut found = arrivals(broker, target, &["last"]);
+    let mut expected = [sent, due, vec!["last"]].concat();
+    found.sort_unstable();
+    expected.sort_unstable();
+    assert_eq!(found, expected, "{holding}");
+}
+
+/// Finishes the queues' jobs, resumes the holding topics and adds a schema, so a fixture passes
+/// this only once.
 pub(crate) fn check(fixture: &Fixture, broker: &mut BrokerProcess) {
-    for (name, waiting) in fixture.expected["queues"].as_object().into_iter().flatten() {
-        let count = waiting.as_array().expect("an array").len().to_string();
-        let job = "echo \"[$RECORD_OFFSET, $RECORD_DELIVERY_COUNT]\"";
-        let worker = ["consume", name, "--share-group", name, "--idle", "60s", "--exec", job];
-        let lines = printed(broker.ask(&[&worker[..], &["-n", &count]].concat()));
-        let delivered = lines.lines().map(|line| line.parse::<Value>().expect(line));
-        assert_eq!(Value::from_iter(delivered), *waiting, "{name}");
+    let each = |kind: &'static str| fixture.expected[kind].as_object().into_iter().flatten();
+    for (name, jobs) in each("queues") {
+        assert_eq!(json!(take_jobs(broker, name, jobs)), *jobs, "{name}");
+    }
+    for (name, jobs) in each("backoffs") {
+        check_backoff(broker, name, jobs);
+    }
+    for (holding, schedule) in each("schedules") {
+        check_schedule(broker, holding, schedule);
     }
     let Some(listings) = fixture.expected["schemas"].as_object() else { return };
     let url = broker.logged_after("the schema registry is at ");
