@@ -121,6 +121,14 @@ def test_a_target_needs_the_rights_that_the_scheduler_uses(site, connect):
     expect(clients["alice"].send("later", batch())["ErrorCode"], TOPIC_DENIED, "a revoked right")
 
 
+def test_resuming_a_copy_needs_the_rights_of_its_target(site, connect):
+    node = site.secured
+    prepare(node)
+    node.cli("topic", "alter", "later", "--config=mirror.failovers=1", "--yes")
+    for user, code in (("alice", 0), ("bob", TOPIC_DENIED), ("carol", TOPIC_DENIED)):
+        expect(connect(node, user).alter("later", {PAUSED: "false"})["ErrorCode"], code, user)
+
+
 def test_a_controller_checks_those_rights_and_keeps_the_level_up(site, connect):
     nodes = site.new_cluster("holding", PATIENT)
     prepare(nodes[0])
