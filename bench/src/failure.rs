@@ -31,6 +31,8 @@ pub(crate) enum Failure {
     ConsumerBehind,
     #[error("the workers have used up the backlog while they joined; raise --fill")]
     SmallBacklog,
+    #[error("the workers have accepted {accepted} records of a backlog of {records}")]
+    Undrained { accepted: u64, records: u64 },
     #[error("there were errors: {error}, {count} times")]
     Refused { error: String, count: u64 },
     #[error(

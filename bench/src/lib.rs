@@ -182,6 +182,8 @@ mod tests {
             ("produce --command-config f --sasl-user u --tls-ca c", true),
             ("produce --sasl-password p", false),
             ("acls --count 10000", true),
+            ("queue --release-every 100 --group-config a=1 --drain", true),
+            ("queue --release-every 1", false),
             ("produce --acks 0 --keys 1000", true),
             ("produce --bootstrap localhost", false),
             ("produce --topic-config flush.messages=1", true),

@@ -7,7 +7,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use corelog_client::blocking::{Acknowledgement, Cluster, Context, ShareConsumer, ShareOptions};
+use corelog_client::blocking::{
+    Acknowledgement, Acquired, Cluster, Context, ShareConsumer, ShareOptions,
+};
 use corelog_measure::latencies::Latencies;
 use corelog_measure::process::Usage;
 use corelog_measure::report::now_ms;
@@ -22,7 +24,7 @@ use crate::offsets::{End, offsets};
 use crate::produce::{FILL_BATCH, fill};
 use crate::report::ResultArgs;
 use crate::threads::{each, measure_each};
-use crate::topic::{Topic, TopicArgs, alter_group};
+use crate::topic::{Topic, TopicArgs, alter_group, name_and_value};
 
 /// The default `fetch.max.wait.ms` of Kafka's consumers.
 const MAX_WAIT: Duration = Duration::from_millis(500);
@@ -47,6 +49,15 @@ pub(crate) struct QueueArgs {
     /// Bytes of a poll (fetch.max.bytes)
     #[arg(long, default_value_t = ShareOptions::MAX_BYTES)]
     max_bytes: i32,
+    /// Settings of each group, as name=value
+    #[arg(long = "group-config", value_parser = name_and_value)]
+    group_configs: Vec<(String, String)>,
+    /// Release one record in so many at its first delivery, and accept it at the next
+    #[arg(long, value_parser = clap::value_parser!(u32).range(2..))]
+    release_every: Option<u32>,
+    /// After the measurement, accept the rest, and fail unless the count is that of the backlog
+    #[arg(long)]
+    drain: bool,
     /// New groups whose first record is timed
     #[arg(long, default_value_t = 0)]
     new_groups: u32,
@@ -73,9 +84,18 @@ struct Backlog<'a> {
     groups: u32,
 }
 
+/// A member of a group.
+struct Worker {
+    consumer: ShareConsumer,
+    release_every: Option<u32>,
+    released: u64,
+}
+
 /// What one group has done.
 struct Worked {
     accepted: u64,
+    /// Also before and after the measurement.
+    released: u64,
     elapsed: Duration,
     usage: Usage,
 }
@@ -89,16 +109,19 @@ pub(crate) fn run(args: &QueueArgs) -> Result<(), Failure> {
     let mut backlog = Backlog::fill(args)?;
     let mut warmed = Duration::ZERO;
     while warmed < args.warm_up {
-        warmed += backlog.work(args.workers, args.warm_up - warmed)?.elapsed;
+        warmed += backlog.work(args.workers, args.warm_up - warmed, false)?.elapsed;
     }
-    let worked = backlog.work(args.workers, args.seconds)?;
+    let worked = backlog.work(args.workers, args.seconds, args.drain)?;
     report.rate("accepted", worked.accepted, worked.elapsed);
+    if args.release_every.is_some() {
+        report.reading("released", worked.released as f64, "");
+    }
     for side in worked.usage.sides() {
         report.cost(side, worked.accepted as f64 / 1e6, "1M records");
     }
     report.footprint(worked.usage, worked.elapsed);
     if let Some(workers) = args.baseline_workers {
-        let baseline = backlog.work(workers, args.seconds)?;
+        let baseline = backlog.work(workers, args.seconds, args.drain)?;
         report.rate("baseline accepted", baseline.accepted, baseline.elapsed);
         if let Some((own, other)) = worked.cpu_per_record().zip(baseline.cpu_per_record()) {
             report.reading("cpu against baseline", own / other, "");
@@ -131,12 +154,15 @@ impl<'a> Backlog<'a> {
     }
 
     /// The members of a new group, which have not joined yet.
-    fn new_group(&mut self, workers: u32) -> Result<Vec<ShareConsumer>, ClientError> {
-        let QueueArgs { topic, max_records, exact, max_bytes, .. } = self.args;
+    fn new_group(&mut self, workers: u32) -> Result<Vec<Worker>, ClientError> {
+        let QueueArgs { topic, max_records, exact, max_bytes, release_every, .. } = self.args;
         self.groups += 1;
         let group = format!("bench-queue-{}-{}", now_ms(), self.groups);
         let mut connection = connect(&topic.bootstrap)?;
         alter_group(&mut connection, &group, "share.auto.offset.reset", "earliest")?;
+        for (name, value) in &self.args.group_configs {
+            alter_group(&mut connection, &group, name, value)?;
+        }
         let wanted = ShareOptions {
             group,
             topics: vec![topic.topic.clone()],
@@ -146,9 +172,10 @@ impl<'a> Backlog<'a> {
             max_wait: MAX_WAIT,
         };
         let address = topic.bootstrap.to_string();
-        let open = |_| -> Result<ShareConsumer, ClientError> {
+        let open = |_| -> Result<Worker, ClientError> {
             let cluster = Cluster::open(&address, Context::new(options(PATIENCE)))?;
-            Ok(ShareConsumer::new(cluster, wanted.clone()))
+            let consumer = ShareConsumer::new(cluster, wanted.clone());
+            Ok(Worker { consumer, release_every: *release_every, released: 0 })
         };
         (0..workers).map(open).collect()
     }
@@ -156,37 +183,60 @@ impl<'a> Backlog<'a> {
     fn first_record(&mut self) -> Result<Duration, ClientError> {
         let mut worker = self.new_group(1)?.remove(0);
         let began = Instant::now();
-        await_records(&mut worker)?;
+        worker.await_records()?;
         let waited = began.elapsed();
-        worker.close()?;
+        worker.consumer.close()?;
         Ok(waited)
     }
 
     /// Times a new group from when every worker has had a record. It leaves the last tenth of the
     /// backlog, so that no worker waits at the end of the log.
-    fn work(&mut self, workers: u32, time: Duration) -> Result<Worked, Failure> {
+    fn work(&mut self, workers: u32, time: Duration, drains: bool) -> Result<Worked, Failure> {
         let mut workers = self.new_group(workers)?;
-        let join = |worker: &mut ShareConsumer| -> Result<(), ClientError> {
-            await_records(worker)?;
-            Ok(worker.commit()?)
+        let join = |worker: &mut Worker| -> Result<(), ClientError> {
+            worker.await_records()?;
+            Ok(worker.consumer.commit()?)
         };
         each(&mut workers, join, || ())?;
         let before = confirmed(&workers);
         let (taken, limit) = (AtomicU64::new(before), self.records / 10 * 9);
         let from = Instant::now();
-        let act = |worker: &mut ShareConsumer| -> Result<(), ClientError> {
+        let act = |worker: &mut Worker| -> Result<(), ClientError> {
             while from.elapsed() < time && taken.load(Ordering::Relaxed) < limit {
-                taken.fetch_add(accept(worker)?, Ordering::Relaxed);
+                taken.fetch_add(worker.poll()?, Ordering::Relaxed);
             }
-            Ok(worker.commit()?)
+            Ok(worker.consumer.commit()?)
         };
         let (elapsed, usage) = measure_each(&mut workers, act, from, self.args.result.broker())?;
         let accepted = confirmed(&workers) - before;
-        each(&mut workers, |worker| Ok(worker.close()?), || ())?;
+        if drains {
+            self.drain(&mut workers)?;
+        }
+        each(&mut workers, |worker| Ok(worker.consumer.close()?), || ())?;
         if before >= limit {
             return Err(Failure::SmallBacklog);
         }
-        Ok(Worked { accepted, elapsed, usage })
+        let released = workers.iter().map(|worker| worker.released).sum();
+        Ok(Worked { accepted, released, elapsed, usage })
+    }
+
+    /// Accepts the rest of the backlog. Gives up when no worker gets a record any more.
+    fn drain(&self, workers: &mut [Worker]) -> Result<(), Failure> {
+        let (taken, records) = (AtomicU64::new(confirmed(workers)), self.records);
+        let act = |worker: &mut Worker| -> Result<(), ClientError> {
+            let (mut seen, mut since) = (taken.load(Ordering::Relaxed), Instant::now());
+            while seen < records && since.elapsed() < PATIENCE {
+                let count = worker.poll()?;
+                let total = taken.fetch_add(count, Ordering::Relaxed) + count;
+                if total > seen {
+                    (seen, since) = (total, Instant::now());
+                }
+            }
+            Ok(worker.consumer.commit()?)
+        };
+        each(workers, act, || ())?;
+        let accepted = confirmed(workers);
+        if accepted == records { Ok(()) } else { Err(Failure::Undrained { accepted, records }) }
     }
 }
 
@@ -196,26 +246,64 @@ impl Worked {
     }
 }
 
-fn confirmed(workers: &[ShareConsumer]) -> u64 {
-    workers.iter().map(ShareConsumer::confirmed).sum()
-}
-
-/// Polls once, and returns the number of records, which the next request accepts.
-fn accept(worker: &mut ShareConsumer) -> Result<u64, ClientError> {
-    let mut count = 0;
-    for delivery in worker.poll(Instant::now())? {
-        worker.acknowledge_all(&delivery, Acknowledgement::Accept);
-        count += delivery.count();
+impl Worker {
+    /// Polls once, and returns how many records the next request accepts.
+    fn poll(&mut self) -> Result<u64, ClientError> {
+        let mut accepted = 0;
+        for delivery in self.consumer.poll(Instant::now())? {
+            let mut from = 0;
+            accepted += delivery.count();
+            for offset in delivery.ranges.iter().flat_map(|one| failing(one, self.release_every)) {
+                self.consumer.acknowledge(&delivery, from..=offset - 1, Acknowledgement::Accept);
+                self.consumer.acknowledge(&delivery, offset..=offset, Acknowledgement::Release);
+                from = offset + 1;
+                self.released += 1;
+                accepted -= 1;
+            }
+            self.consumer.acknowledge(&delivery, from..=i64::MAX, Acknowledgement::Accept);
+        }
+        Ok(accepted)
     }
-    Ok(count)
+
+    fn await_records(&mut self) -> Result<(), ClientError> {
+        let began = Instant::now();
+        while self.poll()? == 0 {
+            if began.elapsed() > PATIENCE {
+                return Err(ClientError::Missing { api: ApiKey::ShareFetch });
+            }
+        }
+        Ok(())
+    }
 }
 
-fn await_records(worker: &mut ShareConsumer) -> Result<(), ClientError> {
-    let began = Instant::now();
-    while accept(worker)? == 0 {
-        if began.elapsed() > PATIENCE {
-            return Err(ClientError::Missing { api: ApiKey::ShareFetch });
+/// The confirmed acceptances, once all workers have committed.
+fn confirmed(workers: &[Worker]) -> u64 {
+    workers.iter().map(|worker| worker.consumer.confirmed() - worker.released).sum()
+}
+
+/// The offsets to release: the multiples of `every`, at their first delivery.
+fn failing(range: &Acquired, every: Option<u32>) -> impl Iterator<Item = i64> + use<> {
+    let Acquired { first, last, delivery_count } = *range;
+    every.filter(|_| delivery_count == 1).into_iter().flat_map(move |every| {
+        (first + (-first).rem_euclid(i64::from(every))..=last).step_by(every as usize)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn multiples_are_released_at_their_first_delivery() {
+        for (first, last, delivery_count, every, expected) in [
+            (0, 7, 1, Some(3), vec![0, 3, 6]),
+            (4, 9, 1, Some(3), vec![6, 9]),
+            (4, 5, 1, Some(3), vec![]),
+            (0, 7, 2, Some(3), vec![]),
+            (0, 7, 1, None, vec![]),
+        ] {
+            let range = Acquired { first, last, delivery_count };
+            assert_eq!(Vec::from_iter(failing(&range, every)), expected, "{range:?}");
         }
     }
-    Ok(())
 }
