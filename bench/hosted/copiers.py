@@ -5,9 +5,11 @@ import signal
 import struct
 import subprocess
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from confluent_kafka import Consumer, Producer, TopicPartition
@@ -15,14 +17,14 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from bench.replicated.common import CORES
 from bench.replicated.usage import machine_ticks, steal_since
 from tests.cluster import CACHE, CLIENTS
-from tests.cluster.admin import NotYet, list_offsets, partitions, until
+from tests.cluster.admin import READ_UNCOMMITTED, NotYet, list_offsets, partitions, until
 from tests.cluster.nodes import Node
 
 from .loads import Sample, process_seconds
 from .servers import Corelog
 
 ROOT = CLIENTS.parents[1]
-PARTITIONS, RATE, LATEST, PATIENCE_S = 16, 1000, -1, 300
+PARTITIONS, RATE, LATEST, PATIENCE_S, POLL_S = 16, 1000, -1, 300, 0.03
 
 
 class Kafka(Node):
@@ -69,8 +71,9 @@ class MirrorMaker(Node):
                 "org.apache.kafka.connect.mirror.MirrorMaker", str(self.properties), "--clusters=b"]
 
 
-def ends(node: Node, topic: str) -> list[int]:
-    return until(lambda: list_offsets(node, topic, range(PARTITIONS), LATEST))
+def ends(node: Node, topic: str, count: int = PARTITIONS,
+         isolation: int = READ_UNCOMMITTED) -> list[int]:
+    return until(lambda: list_offsets(node, topic, range(count), LATEST, isolation))
 
 
 def produce(bench: Path, source: Node, topic: str, mib: int) -> None:
@@ -99,21 +102,28 @@ class Flow:
     target: Corelog
     topic: str
     copier: int
+    partitions: int = PARTITIONS
+
+    def ends(self, node: Node) -> list[int]:
+        return ends(node, self.topic, self.partitions)
 
     def await_copy(self) -> int:
-        wanted, deadline = sum(ends(self.source, self.topic)), time.monotonic() + PATIENCE_S
-        while (copied := sum(ends(self.target, self.topic))) < wanted:
+        wanted, deadline = sum(self.ends(self.source)), time.monotonic() + PATIENCE_S
+        while (copied := sum(self.ends(self.target))) < wanted:
             assert time.monotonic() < deadline, f"{self.topic} stands at {copied} of {wanted}"
-            time.sleep(0.03)
+            time.sleep(POLL_S)
         assert copied == wanted, f"the copy of {self.topic} has {copied - wanted} records too many"
         return copied
 
     def catch_up(self, bench: Path, mib: int) -> CatchUp:
+        return self.copy(partial(produce, bench, self.source, self.topic, mib))
+
+    def copy(self, fill: Callable[[], None]) -> CatchUp:
         """The backlog grows while the copier is suspended, which keeps a JVM warm."""
         before, processes = self.await_copy(), (self.copier, self.target.pids()[0])
         os.kill(self.copier, signal.SIGSTOP)
         try:
-            produce(bench, self.source, self.topic, mib)
+            fill()
             # Both clusters have the same disk.
             os.sync()
             cpu = {one: process_seconds(one) for one in processes}
@@ -132,7 +142,7 @@ class Flow:
             due = started + number / RATE
             time.sleep(max(due - time.monotonic(), 0))
             value = struct.pack("dq84x", due, number)
-            producer.produce(self.topic, value, partition=number % PARTITIONS)
+            producer.produce(self.topic, value, partition=number % self.partitions)
         assert producer.flush(PATIENCE_S) == 0, "the source has not taken all records"
 
     def delay(self, seconds: int) -> Sample:
@@ -143,7 +153,7 @@ class Flow:
         consumer = Consumer({"bootstrap.servers": self.target.address, "group.id": "delay",
                              "enable.auto.commit": False})
         with closing(consumer), ThreadPoolExecutor(1) as pool:
-            positions = enumerate(ends(self.target, self.topic))
+            positions = enumerate(self.ends(self.target))
             consumer.assign([TopicPartition(self.topic, *position) for position in positions])
             consumer.poll(1)
             sending = pool.submit(self.send_paced, records)

@@ -34,6 +34,11 @@ def process_seconds(process: int) -> float:
     return time.clock_gettime(~process << 3 | 2)
 
 
+def peak_mib(process: int) -> Sample:
+    status = Path(f"/proc/{process}/status").read_text()
+    return Sample(int(status.partition("VmHWM:")[2].split()[0]) / 1024)
+
+
 def cpu_seconds(server: Registry) -> float:
     return sum(map(process_seconds, server.pids()))
 

@@ -72,6 +72,11 @@ class Corelog(CorelogBroker):
                 found += map(int, children.read_text().split())
         return found
 
+    def child(self, name: str) -> int:
+        found = [one for one in self.pids() if Path(f"/proc/{one}/comm").read_text() == f"{name}\n"]
+        assert found, f"{self} has no process {name}"
+        return found[0]
+
     def cli(self, *words: str, lines: str = "") -> str:
         done = subprocess.run([self.binary, *words], input=lines, capture_output=True, text=True,
                               env=os.environ | {"CORELOG_BOOTSTRAP": self.address}, check=False)

@@ -140,11 +140,12 @@ def describe_quorum(node: Node, seconds: float) -> Any:
     return results[0]
 
 
-def list_offsets(leader: Node, topic: str, indexes: Sequence[int], timestamp: int) -> list[int]:
+def list_offsets(leader: Node, topic: str, indexes: Sequence[int], timestamp: int,
+                 isolation: int = READ_UNCOMMITTED) -> list[int]:
     parts = [{"partition_index": index, "current_leader_epoch": -1, "timestamp": timestamp}
              for index in indexes]
     version = 9 if timestamp < EARLIEST else 6
-    response = ask(leader, "ListOffsets", version, replica_id=-1, isolation_level=READ_UNCOMMITTED,
+    response = ask(leader, "ListOffsets", version, replica_id=-1, isolation_level=isolation,
                    topics=[{"name": topic, "partitions": parts}])
     results = [one for result in response.topics for one in result.partitions]
     for one in results:
