@@ -19,6 +19,14 @@ pub(crate) enum Error {
     Retry(String),
 }
 
+impl Error {
+    /// Whether other offsets of the log may be readable, as with damage or a missing object store.
+    pub(crate) fn concerns_some_offsets(&self) -> bool {
+        use ErrorCode::{CorruptMessage, KafkaStorageError, OffsetNotAvailable};
+        matches!(self, Error::Log(CorruptMessage | KafkaStorageError | OffsetNotAvailable))
+    }
+}
+
 /// Names what has failed, for `map_err`.
 pub(crate) fn failed(what: &'static str) -> impl Fn(nonblocking::Error) -> Error {
     move |error| Error::Client(what, error)

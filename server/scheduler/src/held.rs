@@ -17,6 +17,14 @@ const REASON_CHARS: usize = 300;
 /// What the allocator adds to each allocation.
 const ALLOCATION: usize = 24;
 
+/// A record in a timetable.
+#[derive(Debug)]
+pub(crate) enum Waiting {
+    Held(Held),
+    /// It is read from this offset when it is due.
+    InLog(i64),
+}
+
 #[derive(Debug)]
 pub(crate) struct Held {
     pub(crate) record: ProducerRecord,
@@ -32,29 +40,46 @@ pub(crate) fn key(record: &Record<'_>) -> Key {
     Key { due_ms: due.0.max(0), offset: record.offset.0 }
 }
 
-impl Held {
-    /// Copies a record without the scheduler's headers, and says how much memory that takes.
-    pub(crate) fn new(source: &Record<'_>, was_compressed: bool) -> (Held, usize) {
-        // The nodes of a B-tree are half full if their keys came in order.
-        let mut bytes = 2 * size_of::<(Key, Held, usize)>();
-        let mut copy = |part: Option<&[u8]>| {
-            bytes += part.map_or(0, |part| part.len() + ALLOCATION);
-            part.map(Bytes::copy_from_slice)
+impl Waiting {
+    /// The record, and the bytes that it counts for. One that is larger than a `portion` of the
+    /// budget stays in the log.
+    pub(crate) fn new(source: &Record<'_>, was_compressed: bool, portion: usize) -> (Self, usize) {
+        let size = |part: Option<&[u8]>| part.map_or(0, |part| part.len() + ALLOCATION);
+        let header = |(name, value): (&[u8], _)| match is_own(name) {
+            true => 0,
+            false => size_of::<(String, Option<Bytes>)>() + size(Some(name)) + size(value),
         };
-        let (key, value) = (copy(source.key), copy(source.value));
+        // The nodes of a B-tree are half full if their keys came in order.
+        let entry = 2 * size_of::<(Key, Waiting, usize)>();
+        let headers: usize = source.headers.map(header).sum();
+        match entry + size(source.key) + size(source.value) + headers {
+            bytes if bytes > portion => (Waiting::InLog(source.offset.0), portion),
+            bytes => (Waiting::Held(Held::new(source, was_compressed)), bytes),
+        }
+    }
+}
+
+fn is_own(header: &[u8]) -> bool {
+    let own = [DELIVER_AT, DELIVER_AFTER, ATTEMPTS, ERROR];
+    own.iter().any(|name| header.eq_ignore_ascii_case(name.as_bytes()))
+}
+
+impl Held {
+    /// Copies a record without the scheduler's headers.
+    pub(crate) fn new(source: &Record<'_>, was_compressed: bool) -> Held {
+        let copy = |part: Option<&[u8]>| part.map(Bytes::copy_from_slice);
         let (mut headers, mut attempts) = (Vec::new(), 0);
         for (name, value) in source.headers {
-            let is = |own: &str| name.eq_ignore_ascii_case(own.as_bytes());
-            if is(ATTEMPTS) {
+            if name == ATTEMPTS.as_bytes() {
                 attempts = value.and_then(|it| str::from_utf8(it).ok()?.parse().ok()).unwrap_or(0);
-            } else if !is(DELIVER_AT) && !is(DELIVER_AFTER) && !is(ERROR) {
+            } else if !is_own(name) {
                 headers.push((String::from_utf8_lossy(name).into_owned(), copy(value)));
             }
         }
-        bytes += headers.capacity() * size_of::<(String, Option<Bytes>)>();
-        bytes += headers.iter().map(|(name, _)| name.len() + ALLOCATION).sum::<usize>();
+        headers.shrink_to_fit();
+        let (key, value) = (copy(source.key), copy(source.value));
         let record = ProducerRecord { partition: None, timestamp: None, key, value, headers };
-        (Held { record, attempts, was_compressed }, bytes)
+        Held { record, attempts, was_compressed }
     }
 }
 

@@ -8,8 +8,12 @@ mod error;
 mod held;
 mod log;
 mod partition;
+mod reading;
+mod retention;
 mod scheduler;
+mod sending;
 mod start;
 mod status;
+mod task;
 
 pub use scheduler::Scheduler;

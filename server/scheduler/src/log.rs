@@ -1,10 +1,11 @@
 //! The requests to the leader of a holding partition, which is this node.
 
+use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
 use corelog_base::record::compress::MAX_DECOMPRESSED;
-use corelog_base::record::{self, BatchHeader, Codec, FrameError};
+use corelog_base::record::{self, BatchHeader, Codec, FrameError, Record};
 use corelog_client::fetch::unread;
 use corelog_client::isolation::{Aborted, Isolation};
 use corelog_client::nonblocking::{Client, Dedicated, EARLIEST, Target};
@@ -20,10 +21,12 @@ use corelog_wire::messages::offset_for_leader_epoch::{
 use corelog_wire::uuid::Uuid;
 
 use crate::error::{Error, failed};
-use crate::held::{self, Held};
+use crate::held::{self, Held, Waiting};
 
 const UNREADABLE: &str = "its log cannot be read";
-const DELETION_TIMEOUT_MS: i32 = 20_000;
+const DELETION_TIMEOUT_MS: i32 = 10_000;
+/// How long a single record may take to come from the object store.
+const LOAD_WAIT: Duration = Duration::from_secs(5);
 
 /// One partition in one leader epoch.
 pub(crate) struct Log {
@@ -38,6 +41,12 @@ pub(crate) struct Log {
 pub(crate) struct Read {
     from: i64,
     data: PartitionData,
+}
+
+impl fmt::Display for Log {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}-{}", self.topic, self.partition)
+    }
 }
 
 impl Log {
@@ -87,6 +96,21 @@ impl Log {
             ErrorCode::None => Ok(Read { from, data }),
             code => Err(Error::Log(code)),
         }
+    }
+
+    /// One record, unless it is gone from the log.
+    pub(crate) async fn load(&self, offset: i64) -> Result<Option<Held>, Error> {
+        let read = self.fetch(&mut self.connect().await?, offset, (1, LOAD_WAIT)).await?;
+        if read.is_empty() && read.start() <= offset {
+            return Err(Error::Log(ErrorCode::OffsetNotAvailable));
+        }
+        let mut found = None;
+        read.visit(&read.batches()?, offset + 1, |record, was_compressed| {
+            if record.offset.0 == offset {
+                found = Some(Held::new(record, was_compressed));
+            }
+        })?;
+        Ok(found)
     }
 
     /// The first offset with this timestamp or a later one, or -1.
@@ -162,23 +186,40 @@ impl Read {
 
     /// Gives the timetable the records, and returns how many waiting ones it has lost. After an
     /// error the timetable is of no use.
-    pub(crate) fn enter(&self, timetable: &mut Timetable<Held>) -> Result<u64, Error> {
+    pub(crate) fn enter(
+        &self,
+        timetable: &mut Timetable<Waiting>,
+        portion: usize,
+    ) -> Result<u64, Error> {
         let (batches, deleted) = (self.batches()?, timetable.starts_at(self.start()));
         let end = batches.last().map_or(self.from, |(header, _)| header.next_offset().0);
         let Some(mut intake) = timetable.intake(self.from, end) else { return Ok(deleted) };
+        self.visit(&batches, intake.offsets().end, |record, was_compressed| {
+            intake.record(held::key(record), || Waiting::new(record, was_compressed, portion));
+        })?;
+        Ok(deleted + intake.finish())
+    }
+
+    /// Shows the committed records of the batches that begin before `end`, each with whether its
+    /// batch is compressed.
+    fn visit(
+        &self,
+        batches: &[(BatchHeader, Bytes)],
+        end: i64,
+        mut show: impl FnMut(&Record<'_>, bool),
+    ) -> Result<(), Error> {
         let mut aborted = Aborted::new(self.data.aborted_transactions.clone().unwrap_or_default());
-        for (header, batch) in &batches {
-            if header.base_offset.0 >= intake.offsets().end || aborted.covers(header, batch) {
+        for (header, batch) in batches {
+            if header.base_offset.0 >= end || aborted.covers(header, batch) {
                 continue;
             }
             let bad = |why| Error::Batch(header.base_offset.0, why);
             let was_compressed = header.codec() != Ok(Codec::None);
             let records = unread(header, batch, self.from, MAX_DECOMPRESSED).map_err(bad)?;
             for record in records.iter().flat_map(|records| records.iter()) {
-                let record = record.map_err(|error| bad(error.to_string()))?;
-                intake.record(held::key(&record), || Held::new(&record, was_compressed));
+                show(&record.map_err(|error| bad(error.to_string()))?, was_compressed);
             }
         }
-        Ok(deleted + intake.finish())
+        Ok(())
     }
 }

@@ -4,25 +4,32 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 use corelog_client::nonblocking::{Client, Connector, Identity, Pool};
+use tokio::sync::Semaphore;
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::Instant;
 
 use crate::assignment::Holding;
 use crate::log::Log;
-use crate::partition::{Orders, Partition};
+use crate::partition::{Memory, Orders, Partition};
 use crate::report::PartitionReport;
 use crate::status::Status;
+use crate::task;
 
 /// The memory for waiting records, which the partitions share equally, and the least of each.
 const BUDGET_BYTES: usize = 64 << 20;
 const LEAST_BUDGET_BYTES: usize = 128 << 10;
+/// The records that are sent at one time although they exceed their budgets.
+const LARGE_RECORDS: usize = 3;
+/// For a request with its retries. It is shorter than a transaction may last.
+const TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The schedulers of a node's partitions. It must live in a `LocalSet`.
 pub struct Scheduler {
     client: Client,
-    budget: Rc<Cell<usize>>,
+    memory: Rc<Memory>,
     /// By topic id and partition.
     running: RefCell<BTreeMap<([u8; 16], i32), Running>>,
 }
@@ -46,15 +53,16 @@ impl Scheduler {
     /// A scheduler without partitions, whose connections have the node's rights.
     #[must_use]
     pub fn new(local: Arc<dyn Connector>) -> Scheduler {
-        let client = Pool::for_one_caller(local).client(Identity::Node);
-        Scheduler { client, budget: Rc::default(), running: RefCell::default() }
+        let client = Pool::for_one_caller(local).client(Identity::Node).with_timeout(TIMEOUT);
+        let memory = Memory { budget: Cell::default(), large: Semaphore::new(LARGE_RECORDS) };
+        Scheduler { client, memory: Rc::new(memory), running: RefCell::default() }
     }
 
     /// Replaces the assignment. A partition whose orders change starts again, which aborts its open
     /// transaction.
     pub fn assign(&self, all: Vec<Holding>) {
         let count: usize = all.iter().map(|topic| topic.led.len()).sum();
-        self.budget.set(LEAST_BUDGET_BYTES.max(BUDGET_BYTES / count.max(1)));
+        self.memory.budget.set(LEAST_BUDGET_BYTES.max(BUDGET_BYTES / count.max(1)));
         let (mut earlier, mut running) = (self.running.take(), self.running.borrow_mut());
         for Holding { name, id, target, obstacle, grace_ms, keep_ms, led } in all {
             let target = obstacle.is_none().then_some(target);
@@ -77,9 +85,9 @@ impl Scheduler {
 
     fn start(&self, log: Log, orders: Orders, status: Rc<RefCell<Status>>) -> Running {
         status.borrow_mut().interrupt();
-        let budget = self.budget.clone();
-        let partition = Partition { log, orders: orders.clone(), status: status.clone(), budget };
-        Running { orders, status, task: spawn_local(partition.run()) }
+        let memory = self.memory.clone();
+        let partition = Partition { log, orders: orders.clone(), status: status.clone(), memory };
+        Running { orders, status, task: spawn_local(task::run(partition)) }
     }
 
     /// The state of each partition.

@@ -13,7 +13,7 @@ use crate::log::Log;
 
 /// For so long a transaction of a dead scheduler holds up the target's readers, if no other
 /// scheduler takes over.
-const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(60);
+const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(crate) async fn take_over(log: &Log, led: &Led) -> Result<(Transactional, Checkpoint), Error> {
     // This comes first, so that a node that no longer leads does not fence the one that does.

@@ -5,11 +5,15 @@ import os
 import signal
 
 import pytest
+from confluent_kafka import Producer
 
 from tests.clients.services.scheduling_support import (
     HOUR_MS,
+    TARGET,
+    WAIT_S,
     Schedule,
     create,
+    now_ms,
     schedule,
     scheduler_of,
 )
@@ -58,6 +62,23 @@ def test_each_record_arrives_once_despite(node, interrupt):
     later.hold({"last": 3000})
     later.await_values(*delays, "last")
     later.await_metric("waiting_records", 1)
+
+
+def test_more_records_than_memory_holds_arrive_in_order(site):
+    # The scheduler must also do with transactions that are shorter than it asks for.
+    node = site.node("crowded", NO_SERVICES | {"transaction.max.timeout.ms": 20_000})
+    later = Schedule(node, "jobs")
+    create(node, later.target)
+    # Each partition gets 1 MiB, which is a third of the small records, or less than the large ones.
+    create(node, later.name, f"{TARGET}=jobs", "delivery.paused=true", partitions=64)
+    producer, start = Producer(node.kafka_config()), now_ms()
+    for number in range(8000):
+        value = str(number) + ("x" * 300_000 if number % 2000 == 0 else "")
+        later.add(producer, value, start - number * 7919 % 8000, partition=0)
+    expect(producer.flush(WAIT_S), 0, "the unsent records")
+    later.await_metric("waiting_records", 8000)
+    later.alter("delivery.paused=false")
+    later.await_values(*sorted(later.due_ms, key=later.due_ms.get))
 
 
 def test_status_and_metrics_name_overdue_records(node):

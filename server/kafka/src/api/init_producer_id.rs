@@ -7,6 +7,7 @@ use corelog_core::id::{ProducerEpoch, ProducerId};
 use corelog_core::io::request::{Reply, Request};
 use corelog_core::metadata::command::PRODUCER_ID_BLOCK;
 use corelog_core::metadata::{Command, Outcome};
+use corelog_core::schedule::TRANSACTION_PREFIX;
 use corelog_core::tiered;
 use corelog_core::transaction::request::{
     InitRequest, Reply as Given, Request as Question, TransactionError,
@@ -71,9 +72,14 @@ async fn begin(
     if tiered::predates_restore(&broker.image(), had.0) {
         return Err(TransactionError::ProducerFenced);
     }
+    // An operator cannot lower the scheduler's timeout, and a refusal would stop it for good.
+    let most_ms = match name.starts_with(TRANSACTION_PREFIX) {
+        true => broker.config.transactions.coordinator.max_timeout_ms,
+        false => i32::MAX,
+    };
     let question = Question::Init(InitRequest {
         id: transactions::id(name),
-        timeout_ms: request.transaction_timeout_ms,
+        timeout_ms: request.transaction_timeout_ms.min(most_ms),
         had: (request.producer_id != NONE).then_some(had),
     });
     match transactions::ask(broker, name, question).await? {

@@ -26,6 +26,9 @@ const QUICK: usize = 64 << 10;
 /// Bytes to which a batch may expand. This check and the scheduler hold them all at once.
 const MAX_EXPANDED: u64 = 32 << 20;
 
+/// Headers of one record. An empty one has two bytes here, and takes about 100 in the scheduler.
+const MAX_HEADERS: usize = 10_000;
+
 /// In a connection's grants, the code of Write on a topic's target. No operation has it.
 const WRITE_TARGET: i8 = -1;
 
@@ -124,6 +127,9 @@ fn faults(
 }
 
 fn fault(record: Record<'_>, now: Timestamp, max_delay_ms: u64) -> Option<String> {
+    if record.headers.count() > MAX_HEADERS {
+        return Some(format!("it has more than {MAX_HEADERS} headers"));
+    }
     let delay = match schedule::due(record.timestamp, record.headers) {
         Ok(due) => u64::try_from(due?.ms_since(now)).ok()?,
         Err(bad) => return Some(bad.to_string()),
@@ -184,6 +190,18 @@ mod tests {
             assert_eq!(refused.error.code, ErrorCode::InvalidRecord);
             let start = "Record 2 of the batch cannot be scheduled: it is due in 60001 ms";
             assert!(refused.error.message.is_some_and(|text| text.starts_with(start)));
+        }
+    }
+
+    #[test]
+    fn a_record_has_a_bounded_number_of_headers() {
+        for (count, expected) in [(MAX_HEADERS, 0), (MAX_HEADERS + 1, 1)] {
+            let (mut builder, headers) = (BatchBuilder::new(Codec::None), vec![("", None); count]);
+            builder.append(NewRecord { timestamp: NOW, key: None, value: None, headers: &headers });
+            let batch = builder.build().unwrap();
+            let found =
+                faults(&BatchHeader::parse(&batch).unwrap(), &batch, MAX_EXPANDED, (NOW, 0));
+            assert_eq!(found.unwrap().len(), expected);
         }
     }
 
