@@ -1,22 +1,21 @@
 //! How often a queue delivers a failed job, and after which pauses.
 
-use std::iter::successors;
-
 use clap::Args;
+use corelog_core::share::settings::{BACKOFF_CONFIG, Backoff, MAX_BACKOFF_CONFIG};
 use serde::Serialize;
 
 use crate::transaction::milliseconds;
 
-const MAX_BACKOFF_MS: i64 = 300_000;
+const MAX_BACKOFF_MS: u32 = 300_000;
 
 #[derive(Debug, Args)]
 pub(super) struct RetryArguments {
     /// How long a job waits after its first failure; each further failure doubles the pause
-    #[arg(long, value_name = "DURATION", value_parser = milliseconds, default_value = "2s")]
-    backoff: i64,
+    #[arg(long, value_name = "DURATION", value_parser = pause, default_value = "2s")]
+    backoff: u32,
     /// Where the doubling ends [default: 5m, or --backoff if that is longer]
-    #[arg(long, value_name = "DURATION", value_parser = milliseconds)]
-    max_backoff: Option<i64>,
+    #[arg(long, value_name = "DURATION", value_parser = pause)]
+    max_backoff: Option<u32>,
     /// How often a job is delivered before it becomes a dead letter; the brokers allow up to
     /// group.share.max.delivery.count.limit
     #[arg(long, value_name = "N", default_value = "10")]
@@ -26,11 +25,17 @@ pub(super) struct RetryArguments {
 
 #[derive(Clone, Copy, Debug, Serialize)]
 pub(super) struct Retries {
-    pub(super) backoff_ms: i64,
-    pub(super) max_backoff_ms: i64,
+    pub(super) backoff_ms: u32,
+    pub(super) max_backoff_ms: u32,
     pub(super) delivery_limit: i16,
     /// The least time from a job's first delivery to its last one. Jitter only lengthens a pause.
     pub(super) outlasts_ms: i64,
+}
+
+/// Milliseconds that a group config can hold.
+fn pause(text: &str) -> Result<u32, String> {
+    let ms = i32::try_from(milliseconds(text)?);
+    ms.map(i32::unsigned_abs).map_err(|_| "too long for a pause; give 24d or less".to_owned())
 }
 
 impl RetryArguments {
@@ -44,9 +49,9 @@ impl RetryArguments {
                  lower --backoff"
             ));
         }
-        let next = |pause: &i64| Some(pause.saturating_mul(2).min(max_backoff_ms));
-        let pauses = successors(Some(backoff_ms), next).zip(1..delivery_limit);
-        let outlasts_ms = pauses.map(|(pause, _)| pause).fold(0, i64::saturating_add);
+        let backoff = Backoff { first_ms: backoff_ms, max_ms: max_backoff_ms };
+        let pauses = (1..delivery_limit).map(|deliveries| backoff.pause_ms(deliveries));
+        let outlasts_ms = pauses.sum::<u64>().cast_signed();
         Ok(Retries { backoff_ms, max_backoff_ms, delivery_limit, outlasts_ms })
     }
 }
@@ -55,8 +60,8 @@ impl Retries {
     /// As configs of the share group.
     pub(super) fn configs(self) -> [(&'static str, String); 3] {
         [
-            ("share.delivery.backoff.ms", self.backoff_ms.to_string()),
-            ("share.delivery.backoff.max.ms", self.max_backoff_ms.to_string()),
+            (BACKOFF_CONFIG, self.backoff_ms.to_string()),
+            (MAX_BACKOFF_CONFIG, self.max_backoff_ms.to_string()),
             ("share.delivery.count.limit", self.delivery_limit.to_string()),
         ]
     }
@@ -83,6 +88,13 @@ mod tests {
             let matches = command.try_get_matches_from(flags.split_whitespace()).expect(flags);
             let retries = RetryArguments::from_arg_matches(&matches).expect(flags).resolve();
             assert_eq!(retries.ok().map(|it| it.outlasts_ms), expected, "{flags}");
+        }
+    }
+
+    #[test]
+    fn a_pause_must_fit_into_a_group_config() {
+        for (text, expected) in [("0s", Some(0)), ("24d", Some(2_073_600_000)), ("25d", None)] {
+            assert_eq!(pause(text).ok(), expected, "{text}");
         }
     }
 }
