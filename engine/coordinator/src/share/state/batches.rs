@@ -5,14 +5,19 @@ use crate::id::Offset;
 use crate::share::state::request::{NO_START, StateBatch};
 
 /// Adds any batches to normal ones, and drops the offsets below `start`. Normal batches ascend
-/// without overlaps, and adjacent ones differ. Only the stored batches near the new ones are read.
+/// without overlaps, and adjacent ones differ. Batches away from the new ones are only moved.
 pub(super) fn add(stored: &mut Vec<StateBatch>, new: &[StateBatch], start: Offset) {
     let new = normalize(new);
     if let (Some(first), Some(last)) = (new.first(), new.last()) {
         let from = stored.partition_point(|one| one.last.0 < first.first.0.saturating_sub(1));
         let to = stored.partition_point(|one| one.first.0 <= last.last.0.saturating_add(1));
-        let merged = merge(&stored[from..to], &new);
-        stored.splice(from..to, merged);
+        if 2 * (to - from) > stored.len() {
+            // A splice would copy most batches a second time.
+            *stored = merge(stored, &new);
+        } else {
+            let merged = merge(&stored[from..to], &new);
+            stored.splice(from..to, merged);
+        }
     }
     if start != NO_START {
         let passed = stored.partition_point(|one| one.last < start);
@@ -49,6 +54,22 @@ fn continues(before: &StateBatch, after: &StateBatch) -> bool {
     before.last.0.checked_add(1) == Some(after.first.0) && rank(before) == rank(after)
 }
 
+/// The first batches of one list that the merge leaves as they are. They lie behind the last merged
+/// batch, and before the other list.
+fn untouched<'a>(
+    before: &StateBatch,
+    own: &'a [StateBatch],
+    other: &[StateBatch],
+) -> &'a [StateBatch] {
+    let precedes = |one: &StateBatch| other.first().is_none_or(|head| one.last < head.first);
+    match own.first() {
+        Some(head) if before.last < head.first && precedes(head) && !continues(before, head) => {
+            &own[..own.partition_point(precedes)]
+        }
+        _ => &[],
+    }
+}
+
 /// Merges two normal lists.
 fn merge(left: &[StateBatch], right: &[StateBatch]) -> Vec<StateBatch> {
     let mut merged: Vec<StateBatch> = Vec::with_capacity(left.len() + right.len());
@@ -71,5 +92,12 @@ fn merge(left: &[StateBatch], right: &[StateBatch]) -> Vec<StateBatch> {
             [head, rest @ ..] if head.last <= last => rest,
             _ => side,
         });
+        // With a back-off, thousands of batches lie between a write's old and fresh records.
+        for (own, other) in [(0, 1), (1, 0)] {
+            let before = merged.last().expect("it has the piece");
+            let run = untouched(before, sides[own], sides[other]);
+            merged.extend_from_slice(run);
+            sides[own] = &sides[own][run.len()..];
+        }
     }
 }

@@ -17,7 +17,7 @@ use crate::share::state::request::{
 };
 use crate::share::state::table::{State, Table};
 
-/// The most batches of a state, and of a Write. A leader has at most 10,000 offsets in flight.
+/// The most batches of a state, and of a Write. A leader's window keeps it below this number.
 pub const MAX_BATCHES: usize = 1 << 14;
 
 /// Bytes of states in a cluster from which new ones are refused: over two million share-partitions.

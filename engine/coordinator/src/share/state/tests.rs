@@ -262,6 +262,18 @@ fn merged_batches_are_the_maximum_of_each_offset() {
 }
 
 #[test]
+fn a_write_of_old_and_fresh_records_keeps_the_batches_between_them() {
+    let one = |at: i64| batch(at, at, if at % 2 == 0 { Available } else { Acknowledged }, 1);
+    let mut stored = Vec::from_iter((0..12).map(one));
+    let new = [batch(2, 2, Acknowledged, 1), batch(12, 14, Acknowledged, 1)];
+    batches::add(&mut stored, &new, Offset(0));
+    let mut expected = vec![one(0), batch(1, 3, Acknowledged, 1)];
+    expected.extend((4..11).map(one));
+    expected.push(batch(11, 14, Acknowledged, 1));
+    assert_eq!(stored, expected);
+}
+
+#[test]
 fn records_have_kafkas_bytes() {
     let progress = |delivery_complete_count| Progress {
         snapshot_epoch: 1,
