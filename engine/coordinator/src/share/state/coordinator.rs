@@ -116,7 +116,7 @@ impl StateCoordinator {
     /// Takes in a stored record of a batch with these first and next offsets.
     pub fn replay(&mut self, record: &Record, (base, next): (Offset, Offset)) {
         self.gaps.precede(record, &mut self.table);
-        self.table.apply(record, base);
+        self.table.replay(record, base);
         self.end = next;
     }
 
@@ -131,6 +131,7 @@ impl StateCoordinator {
         self.last_pass = self.end;
         self.prune_at = Some(now.instant.plus_ms(self.settings.prune_interval_ms));
         self.cold_at = Some(now.instant.plus_ms(self.settings.cold_snapshot_interval_ms));
+        self.table.merge_all();
         let losses = self.gaps.close(&mut self.table);
         Output { losses, ..Output::default() }
     }

@@ -8,10 +8,13 @@ use crate::id::{LeaderEpoch, Offset, Timestamp};
 use crate::share::key::ShareKey;
 use crate::share::state::batches;
 use crate::share::state::record::{Progress, Record, Snapshot};
-use crate::share::state::request::NO_START;
+use crate::share::state::request::{NO_START, StateBatch};
 
 /// The leader epoch of a state that no leader has read.
 const NO_LEADER: LeaderEpoch = LeaderEpoch(-1);
+
+/// Batches above which a state is wide, and above which a load merges those that it has collected.
+const WIDE: usize = if cfg!(test) { 2 } else { 256 };
 
 /// The state of one share-partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,6 +35,8 @@ pub(super) struct Table {
     states: BTreeMap<ShareKey, State>,
     by_age: BTreeSet<(Offset, ShareKey)>,
     bytes: u64,
+    /// During a load: the batches of updates that wide states do not have yet.
+    unmerged: BTreeMap<ShareKey, Vec<StateBatch>>,
 }
 
 impl State {
@@ -40,11 +45,21 @@ impl State {
         let entries = size_of::<(ShareKey, State)>() + size_of::<(Offset, ShareKey)>();
         (2 * entries + key.group.len() + size_of_val(&self.current.progress.batches[..])) as u64
     }
+
+    fn count(&mut self, update: &Progress) {
+        self.fence = self.fence.max(update.leader_epoch);
+        self.updates = self.updates.saturating_add(1);
+    }
 }
 
 impl Progress {
     /// Takes in an update.
     pub(super) fn add(&mut self, update: &Progress) {
+        self.add_without_batches(update);
+        batches::add(&mut self.batches, &update.batches, self.start);
+    }
+
+    fn add_without_batches(&mut self, update: &Progress) {
         if update.start != NO_START {
             self.start = update.start;
         }
@@ -53,7 +68,6 @@ impl Progress {
         }
         self.log_epoch = update.log_epoch;
         self.delivery_complete_count = update.delivery_complete_count;
-        batches::add(&mut self.batches, &update.batches, self.start);
     }
 }
 
@@ -92,8 +106,7 @@ impl Table {
             (Record::Update(key, update), Some(state)) => {
                 self.bytes -= state.weight(key);
                 state.current.progress.add(update);
-                state.fence = state.fence.max(update.leader_epoch);
-                state.updates = state.updates.saturating_add(1);
+                state.count(update);
                 self.bytes += state.weight(key);
             }
             // The snapshot is lost, or was pruned and a later snapshot or a tombstone follows.
@@ -103,6 +116,45 @@ impl Table {
                 self.begin(key, snapshot, NO_LEADER, at);
             }
         }
+    }
+
+    /// As [`apply`](Self::apply), during a load, which ends with [`merge_all`](Self::merge_all).
+    ///
+    /// A merge may copy the whole state, and a log can have a million updates. The result does not
+    /// depend on their order, so a wide state takes the batches of many updates at once.
+    pub(super) fn replay(&mut self, record: &Record, at: Offset) {
+        if let Record::Update(key, update) = record
+            && let Some(state) = self.states.get_mut(key)
+            && state.current.progress.batches.len() > WIDE
+            && state.current.progress.start <= update.start
+        {
+            state.current.progress.add_without_batches(update);
+            state.count(update);
+            let unmerged = self.unmerged.entry(key.clone()).or_default();
+            unmerged.extend_from_slice(&update.batches);
+            if unmerged.len() > WIDE {
+                self.merge(key);
+            }
+        } else {
+            self.merge(record.key());
+            self.apply(record, at);
+        }
+    }
+
+    /// Gives all states the batches that the load has collected.
+    pub(super) fn merge_all(&mut self) {
+        while let Some(key) = self.unmerged.keys().next().cloned() {
+            self.merge(&key);
+        }
+    }
+
+    fn merge(&mut self, key: &ShareKey) {
+        let Some(unmerged) = self.unmerged.remove(key) else { return };
+        let state = self.states.get_mut(key).expect("the batches go with their state");
+        self.bytes -= state.weight(key);
+        let progress = &mut state.current.progress;
+        batches::add(&mut progress.batches, &unmerged, progress.start);
+        self.bytes += state.weight(key);
     }
 
     fn begin(&mut self, key: &ShareKey, mut current: Snapshot, fence: LeaderEpoch, at: Offset) {
@@ -117,6 +169,7 @@ impl Table {
 
     /// Replaces or removes a state.
     pub(super) fn put(&mut self, key: &ShareKey, state: Option<State>) {
+        self.unmerged.remove(key);
         if let Some((key, before)) = self.states.remove_entry(key) {
             self.bytes -= before.weight(&key);
             self.by_age.remove(&(before.needed_from, key));
@@ -132,6 +185,7 @@ impl Table {
     pub(super) fn check_all(&self) {
         let bytes: u64 = self.states.iter().map(|(key, state)| state.weight(key)).sum();
         assert_eq!((self.bytes, self.by_age.len()), (bytes, self.states.len()));
+        assert!(self.unmerged.is_empty(), "the load has not ended");
         for (at, key) in &self.by_age {
             let state = &self.states[key];
             assert_eq!(*at, state.needed_from, "{key}");

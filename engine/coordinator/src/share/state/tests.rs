@@ -274,6 +274,34 @@ fn a_write_of_old_and_fresh_records_keeps_the_batches_between_them() {
 }
 
 #[test]
+fn a_load_of_a_wide_state_arrives_at_the_state_that_was_written() {
+    let waiting = Vec::from_iter((0..8).map(|at| batch(2 * at, 2 * at, Available, 1)));
+    let accepted = |at: i64| batch(at, at, Acknowledged, 2);
+    let writes = [
+        (0, waiting),
+        (0, vec![accepted(12)]),
+        (1, Vec::new()),
+        (1, vec![accepted(4), batch(20, 20, Available, 1)]),
+        (3, vec![accepted(5), batch(12, 13, Available, 1), accepted(20)]),
+        (15, Vec::new()),
+        (15, vec![accepted(21)]),
+    ];
+    for count in 1..=writes.len() {
+        let mut world = World::new();
+        // Without snapshots in between, the load has to merge every update.
+        world.coordinator = StateCoordinator::new(StateSettings::default());
+        world.coordinator.learn(&world.image);
+        world.ask(initialize(0, 1, 0)).unwrap();
+        for (start, written) in &writes[..count] {
+            assert_eq!(world.ask(write(0, (1, 0), (*start, 0), written)), Ok(Reply::Done));
+        }
+        let before = world.ask(read(0, 0));
+        world.reload();
+        assert_eq!(world.ask(read(0, 0)), before, "after {count} writes");
+    }
+}
+
+#[test]
 fn records_have_kafkas_bytes() {
     let progress = |delivery_complete_count| Progress {
         snapshot_epoch: 1,
