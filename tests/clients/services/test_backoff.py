@@ -7,6 +7,7 @@ import time
 
 from confluent_kafka import AcknowledgeType, ShareConsumer
 
+from tests.clients.services.nodes import PATIENT
 from tests.clients.services.test_queues import WAIT_S, depth, describe, fields, fill
 from tests.clients.services.test_validation import NO_SERVICES
 from tests.clients.suite.report import eventually, expect
@@ -113,12 +114,14 @@ def test_a_waiting_job_does_not_hold_up_those_behind_it(site):
 
 
 def test_a_cluster_counts_the_waiting_jobs_of_all_partitions(site):
-    node, name, partitions = site.cluster[0], "backoff-spread", 6
+    # A secured node tells a scrape without a login no names of groups.
+    nodes = site.new_cluster("backoff", PATIENT, is_secured=False)
+    node, name, partitions = nodes[0], "backoff-spread", 6
     node.cli("queue", "create", name, f"--partitions={partitions}", LONG_BACKOFF)
     for partition in range(partitions):
         fill(node, name, [0, *[1] * partition], f"--partition={partition}")
     take(node, name, partitions + sum(range(partitions)), lambda job, _: job == 1)
-    await_waiting(site.cluster, name, list(range(partitions)))
+    await_waiting(nodes, name, list(range(partitions)))
 
 
 def test_a_job_waits_through_a_restart(site):

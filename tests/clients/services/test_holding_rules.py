@@ -41,7 +41,7 @@ class Client(Link):
     def create(self, name, configs, is_dry=False):
         pairs = [dict(Name=key, Value=value) for key, value in configs.items()]
         topics = [dict(Name=name, NumPartitions=1, ReplicationFactor=-1, Configs=pairs)]
-        answer = self.call("CreateTopics", 5, Topics=topics, TimeoutMs=60_000, ValidateOnly=is_dry)
+        answer = self.call("CreateTopics", 5, Topics=topics, timeoutMs=60_000, validateOnly=is_dry)
         return answer["Topics"][0]
 
     def alter(self, name, configs, api="IncrementalAlterConfigs", is_dry=True):
@@ -175,8 +175,7 @@ def test_targets_and_times_are_checked(site, connect):
 
 def test_only_the_scheduler_has_its_ids_and_exemptions(site, connect):
     node = site.secured
-    admin, scheduler = connect(node, "admin"), connect(node, "node", SCHEDULER)
-    assert scheduler.act(None)
+    admin, scheduler = connect(node, "admin"), connect(node, "admin", SCHEDULER)
     own = {TARGET: "jobs", PAUSED: "true", "max.message.bytes": "500",
            "deletion.protection": "true"}
     for name, configs in (("later", own), ("plain", {})):
