@@ -36,6 +36,8 @@ pub struct Timetable<R> {
     ceiling: Key,
     /// The start of the range that the caller reads again.
     reading: Option<i64>,
+    /// Whether the first range may begin with sent records.
+    is_loose: bool,
 }
 
 impl<R> Timetable<R> {
@@ -51,6 +53,7 @@ impl<R> Timetable<R> {
             budget: budget.max(1),
             ceiling: Key::LAST,
             reading: None,
+            is_loose: false,
         }
     }
 
@@ -117,6 +120,7 @@ impl<R> Timetable<R> {
         if to <= from {
             return None;
         }
+        self.is_loose = true;
         let empty = |end| Range { start: from, end, waiting: 0, unread: None };
         if from == self.end {
             self.end = to;
@@ -176,6 +180,18 @@ impl<R> Timetable<R> {
         before - self.waiting()
     }
 
+    /// Lets the next take pass the sent records at the start of the first range, so that they can
+    /// be deleted. This looks at all records in memory.
+    pub fn tighten(&mut self) {
+        if std::mem::take(&mut self.is_loose)
+            && let Some(first) = self.ranges.0.first_mut().filter(|first| first.unread.is_none())
+            && let Some(lowest) = self.held.keys().map(|key| key.offset).min()
+            && (first.start..first.end).contains(&lowest)
+        {
+            first.start = lowest;
+        }
+    }
+
     /// The records that are due, in the order of sending, until they take `most_bytes`.
     pub fn take(&mut self, now_ms: i64, most_bytes: usize) -> Vec<R> {
         let later = Key { due_ms: now_ms.saturating_add(1), offset: 0 };
@@ -189,6 +205,7 @@ impl<R> Timetable<R> {
                 range.waiting = range.waiting.saturating_sub(1);
             }
             taken.push(record);
+            self.is_loose = true;
         }
         self.ranges.drop_finished();
         self.progress.raise_low(self.ranges.0.first().map_or(self.end, |first| first.start));

@@ -29,6 +29,8 @@ pub struct Holding {
     pub id: [u8; 16],
     /// The topic that gets the records.
     pub target: String,
+    /// The target's id and its number of partitions, if it exists.
+    pub target_shape: Option<([u8; 16], u32)>,
     /// Why nothing may be sent.
     pub obstacle: Option<Obstacle>,
     /// The least time that a sent record stays.
@@ -225,6 +227,7 @@ fn describe(
         name: topic.name.to_string(),
         id: topic.id.0,
         target: target.to_owned(),
+        target_shape: image.topic(target).map(|it| (it.id.0, it.partitions)),
         obstacle: if holding.is_paused { Some(Obstacle::Paused) } else { obstacle(image, target) },
         grace_ms: holding.grace_ms,
         keep_ms,

@@ -64,7 +64,9 @@ impl Scheduler {
         let count: usize = all.iter().map(|topic| topic.led.len()).sum();
         self.memory.budget.set(LEAST_BUDGET_BYTES.max(BUDGET_BYTES / count.max(1)));
         let (mut earlier, mut running) = (self.running.take(), self.running.borrow_mut());
-        for Holding { name, id, target, obstacle, grace_ms, keep_ms, led } in all {
+        for Holding { name, id, target, obstacle, grace_ms, keep_ms, led, .. } in all {
+            // The target may have grown, and keys must go where they go for other producers.
+            self.client.forget(&target);
             let target = obstacle.is_none().then_some(target);
             for (partition, led) in led {
                 let orders = Orders { led, target: target.clone(), grace_ms, keep_ms };

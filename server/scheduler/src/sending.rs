@@ -38,9 +38,13 @@ pub(crate) async fn send(
         let most = if may_send { allowed.min(run.partition.portion()) } else { 0 };
         let earliest = run.timetable.borrow().earliest();
         let is_idle = earliest.is_none_or(|key| key.due_ms > began_ms);
-        let taken = run.timetable.borrow_mut().take(began_ms, most);
-        if !taken.is_empty() || began >= next_checkpoint {
+        let is_checkpoint_due = began >= next_checkpoint;
+        if is_checkpoint_due {
             next_checkpoint = began + CHECKPOINT_INTERVAL;
+            run.timetable.borrow_mut().tighten();
+        }
+        let taken = run.timetable.borrow_mut().take(began_ms, most);
+        if !taken.is_empty() || is_checkpoint_due {
             history.age(run.timetable.borrow().progress(), began_ms, orders.grace_ms);
             let checkpoint = run.timetable.borrow().checkpoint(source, &history);
             if !taken.is_empty() || stored.as_ref() != Some(&checkpoint) {

@@ -108,6 +108,14 @@ fn records_are_sent_on_time_after_the_clock_has_been_ahead() {
 }
 
 #[test]
+fn a_distant_record_keeps_no_earlier_one_from_deletion() {
+    let mut world = World::new(8);
+    world.apply(Action::Append(vec![Some(0), None, Some(DAY_MS), Some(0)]));
+    world.settle();
+    assert_eq!((world.sent(), world.low()), (2, 2));
+}
+
+#[test]
 fn progress_settles_after_one_to_two_grace_periods() {
     let (mut history, mut progress) = (History::default(), Progress::default());
     // The time, the progress, and what may be deleted. The clock goes back once.

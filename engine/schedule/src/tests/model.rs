@@ -68,6 +68,10 @@ impl World {
         self.order.len()
     }
 
+    pub(super) fn low(&self) -> i64 {
+        self.timetable.progress().low()
+    }
+
     pub(super) fn is_in_order(&self) -> bool {
         self.order.is_sorted()
     }
@@ -144,6 +148,9 @@ impl World {
     }
 
     fn send(&mut self, most: usize, commits: bool) {
+        if most.is_multiple_of(2) {
+            self.timetable.tighten();
+        }
         let taken = self.timetable.take(self.now_ms, most);
         if !commits {
             return self.restart(|_| {});

@@ -13,7 +13,16 @@ fn holding(obstacle: Option<Obstacle>, partitions: &[i32]) -> Holding {
         |index: &i32| (*index, Led { leader_epoch: 0, origin: 0, with_same_id, with_other_id });
     let (name, target) = ("later".to_owned(), "jobs".to_owned());
     let led = partitions.iter().map(led).collect();
-    Holding { name, id: [1; 16], target, obstacle, grace_ms: 0, keep_ms: None, led }
+    Holding {
+        name,
+        id: [1; 16],
+        target,
+        target_shape: None,
+        obstacle,
+        grace_ms: 0,
+        keep_ms: None,
+        led,
+    }
 }
 
 /// A partition whose one record, at offset 7, was due so many seconds before [`NOW`].
