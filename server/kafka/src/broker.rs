@@ -71,6 +71,7 @@ pub(crate) struct Broker {
     pub(crate) creations: Arc<Creations>,
     pub(crate) creation_log: LogRate,
     pub(crate) forwarding_log: LogRate,
+    pub(crate) bad_time_log: LogRate,
 }
 
 impl Broker {

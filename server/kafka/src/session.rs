@@ -139,6 +139,7 @@ impl BrokerService {
                 creations: shared.creations.clone(),
                 creation_log: LogRate::default(),
                 forwarding_log: LogRate::default(),
+                bad_time_log: LogRate::default(),
                 shard,
             })
         };

@@ -163,6 +163,7 @@ def test_targets_and_times_are_checked(site, connect):
             ((b"deliver-after", b"59m"), None),
             ((b"deliver-after", b"2h"), "delivery.max.delay.ms"),
             ((b"Deliver-At", b"2030-01-01T00:00:00"), "no time zone"),
+            ((b"deliver_after", b"1m"), "name that header deliver-after"),
         ):
             records = batch(values, attributes=attributes, headers=[header])
             expect(client.send("plain", records)["ErrorCode"], 0, "ordinary data")
@@ -171,6 +172,7 @@ def test_targets_and_times_are_checked(site, connect):
             if cause:
                 has(answer["ErrorMessage"], cause)
                 has(answer["RecordErrors"][0]["BatchIndexErrorMessage"], cause)
+    site.plain.await_log("a record cannot be scheduled", "delivery.max.delay.ms", "later")
 
 
 def test_only_the_scheduler_has_its_ids_and_exemptions(site, connect):

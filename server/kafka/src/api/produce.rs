@@ -295,7 +295,7 @@ async fn prepare(
         return Err(ApiError::new(ErrorCode::RecordListTooLarge, why).into());
     }
     if let Some(holding) = &topic.config.holding {
-        Box::pin(held::check_times(call, holding, &header, &batch)).await?;
+        Box::pin(held::check_times(call, name, holding, &header, &batch)).await?;
     }
     if let Some(ids) = schema_ids
         // Boxed, so that the future of other topics stays small.

@@ -9,7 +9,7 @@ use corelog_core::id::Timestamp;
 use corelog_core::record::compress::DecompressError;
 use corelog_core::record::validate::MAX_REJECTIONS;
 use corelog_core::record::{BatchHeader, Invalid, Record, Records, RecordsError};
-use corelog_core::schedule::{self, MAX_DELAY_MS};
+use corelog_core::schedule::{self, DELIVER_AFTER, DELIVER_AT, MAX_DELAY_MS};
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::produce::BatchIndexAndErrorMessage;
 use corelog_wire::text::Str;
@@ -28,6 +28,12 @@ const MAX_EXPANDED: u64 = 32 << 20;
 
 /// Headers of one record. An empty one has two bytes here, and takes about 100 in the scheduler.
 const MAX_HEADERS: usize = 10_000;
+
+/// A longer name of a header is no slip for that of a time header. A message shows all of it.
+const MAX_SLIP_BYTES: usize = 48;
+
+/// As milliseconds this is in 1973, and as seconds in the year 5138.
+const MIN_TIMESTAMP_MS: i64 = 100_000_000_000;
 
 /// In a connection's grants, the code of Write on a topic's target. No operation has it.
 const WRITE_TARGET: i8 = -1;
@@ -80,6 +86,7 @@ fn without_limits(known: &KnownTopic) -> KnownTopic {
 /// Refuses a valid batch, as it will be stored, if a record's time is malformed or too distant.
 pub(crate) async fn check_times(
     call: &Call,
+    topic: &str,
     holding: &Holding,
     header: &BatchHeader,
     batch: &Bytes,
@@ -97,7 +104,12 @@ pub(crate) async fn check_times(
         }
     };
     match found {
-        Ok(found) => refusal(found).map_or(Ok(()), Err),
+        Ok(found) => {
+            if let Some((_, why)) = found.first() {
+                log(call, topic, why);
+            }
+            refusal(found).map_or(Ok(()), Err)
+        }
         Err(RecordsError::Decompress(DecompressError::TooLarge { limit })) => {
             let why = format!(
                 "A batch for a holding topic may expand to {limit} bytes; lower batch.size, or \
@@ -106,6 +118,14 @@ pub(crate) async fn check_times(
             Err(call.refuse(Limit::BatchExpansion, ErrorCode::MessageTooLarge, why).into())
         }
         Err(error) => Err(RefusedBatch::from(&Invalid::Records(error))),
+    }
+}
+
+/// librdkafka shows its user only the error's code. What `why` has from the client is escaped.
+fn log(call: &Call, topic: &str, why: &str) {
+    if let Some(suppressed) = call.broker.bad_time_log.admit(call.broker.shard.instant()) {
+        let (client, peer) = (&*call.client_id, tracing::field::display(call.client.peer));
+        tracing::warn!(topic, client, peer, suppressed, "a record cannot be scheduled: {why}");
     }
 }
 
@@ -130,16 +150,45 @@ fn fault(record: Record<'_>, now: Timestamp, max_delay_ms: u64) -> Option<String
     if record.headers.count() > MAX_HEADERS {
         return Some(format!("it has more than {MAX_HEADERS} headers"));
     }
-    let delay = match schedule::due(record.timestamp, record.headers) {
-        Ok(due) => u64::try_from(due?.ms_since(now)).ok()?,
+    let mut names = record.headers.map(|(name, _)| name);
+    let due = match schedule::due(record.timestamp, record.headers) {
+        Ok(Some(due)) => due,
+        Ok(None) => return names.find_map(slip),
         Err(bad) => return Some(bad.to_string()),
     };
+    let timestamp = record.timestamp.0;
+    if timestamp < MIN_TIMESTAMP_MS
+        && names.any(|name| name.eq_ignore_ascii_case(DELIVER_AFTER.as_bytes()))
+    {
+        return Some(format!(
+            "{DELIVER_AFTER} counts from its timestamp {timestamp}, which is too small for \
+             milliseconds, and may be seconds; give milliseconds since 1970, or let the producer \
+             set the timestamp"
+        ));
+    }
+    let delay = u64::try_from(due.ms_since(now)).ok()?;
     (delay > max_delay_ms).then(|| {
         format!(
             "it is due in {delay} ms, and the topic's {MAX_DELAY_MS} is {max_delay_ms}; give an \
              earlier time, or raise that config"
         )
     })
+}
+
+/// The fault of a name that differs from a time header's only in its punctuation, its spaces or
+/// the prefix `x-`. The scheduler would overlook that header, and send the record at once.
+fn slip(name: &[u8]) -> Option<String> {
+    fn letters(name: &[u8]) -> impl Iterator<Item = u8> {
+        name.iter().copied().filter(u8::is_ascii_alphanumeric).map(|it| it.to_ascii_lowercase())
+    }
+    if name.len() > MAX_SLIP_BYTES {
+        return None;
+    }
+    let prefix = usize::from(letters(name).next() == Some(b'x'));
+    let is_meant = |header: &&str| letters(name).skip(prefix).eq(letters(header.as_bytes()));
+    let meant = [DELIVER_AT, DELIVER_AFTER].into_iter().find(is_meant)?;
+    let shown = name.escape_ascii();
+    Some(format!("the header \"{shown}\" gives it no time; name that header {meant}"))
 }
 
 fn refusal(faults: Vec<Fault>) -> Option<RefusedBatch> {
@@ -156,7 +205,6 @@ fn refusal(faults: Vec<Fault>) -> Option<RefusedBatch> {
 #[cfg(test)]
 mod tests {
     use corelog_core::record::{BatchBuilder, Codec, NewRecord};
-    use corelog_core::schedule::{DELIVER_AFTER, DELIVER_AT};
 
     use super::*;
     use crate::produce::refusal::REJECTION;
@@ -190,6 +238,36 @@ mod tests {
             assert_eq!(refused.error.code, ErrorCode::InvalidRecord);
             let start = "Record 2 of the batch cannot be scheduled: it is due in 60001 ms";
             assert!(refused.error.message.is_some_and(|text| text.starts_with(start)));
+        }
+    }
+
+    #[test]
+    fn a_time_that_would_be_overlooked_or_count_from_1970_is_refused() {
+        let seconds = Timestamp(NOW.0 / 1_000);
+        for (timestamp, names, expected) in [
+            (NOW, &["deliver_after"][..], Some("name that header deliver-after")),
+            (NOW, &["trace", "deliverAt"], Some("\"deliverAt\" gives it no time")),
+            (NOW, &["deliver.at"], Some("name that header deliver-at")),
+            (NOW, &["X-Deliver-At"], Some("name that header deliver-at")),
+            (NOW, &[" deliver-after\n"], Some("\" deliver-after\\n\"")),
+            (NOW, &["deliver_at", DELIVER_AFTER], None),
+            (NOW, &["delivered-at", "deliver-attempts", "x", ""], None),
+            (seconds, &["Deliver-After"], Some("1800000000, which is too small")),
+            (seconds, &[DELIVER_AT], None),
+            (seconds, &["trace"], None),
+        ] {
+            let value = |name: &str| if name == DELIVER_AT { "2020-01-01T00:00:00Z" } else { "1s" };
+            let headers = Vec::from_iter(names.iter().map(|&it| (it, Some(value(it).as_bytes()))));
+            let mut builder = BatchBuilder::new(Codec::None);
+            builder.append(NewRecord { timestamp, key: None, value: None, headers: &headers });
+            let batch = builder.build().unwrap();
+            let header = BatchHeader::parse(&batch).unwrap();
+            let found = faults(&header, &batch, MAX_EXPANDED, (NOW, 60_000)).unwrap();
+            match (found.first(), expected) {
+                (Some((_, why)), Some(part)) => assert!(why.contains(part), "{why}"),
+                (None, None) => {}
+                _ => panic!("{names:?}: {found:?}"),
+            }
         }
     }
 
