@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_client::shell;
-use corelog_core::schedule::TARGET;
+use corelog_core::schedule::{GRACE_MS, MAX_DELAY_MS, PAUSED, TARGET};
 
-use crate::client::{Changes, Cluster, Config, Topic};
+use crate::client::{Changes, Cluster, Config, Resource, Topic};
 use crate::cluster::configs::{Kind, describe_allowed};
 use crate::escape::Escaped;
 use crate::failure::Failure;
@@ -88,6 +88,27 @@ pub(crate) fn warn_of_missing_target(cluster: &mut Cluster, changes: &Changes) {
             shell::command("topic create", target, "")
         ));
     }
+}
+
+/// Brokers accept the other configs of scheduled delivery on any topic, and then ignore them.
+pub(crate) fn warn_of_idle_configs(cluster: &mut Cluster, name: &str, changes: &Changes) {
+    let mut names = changes.set.iter().map(|setting| setting.name.as_str());
+    let Some(config) = names.find(|it| [PAUSED, GRACE_MS, MAX_DELAY_MS].contains(it)) else {
+        return;
+    };
+    let Ok(configs) = cluster.configs(&Resource::topic(name)) else { return };
+    if target_after(target(&configs), changes).is_some() {
+        return;
+    }
+    let senders = known_targets(cluster).into_iter().filter(|(_, target)| target == name);
+    let senders = Vec::from_iter(senders.map(|(sender, _)| format!("`{sender}`")));
+    let remedy = match senders.as_slice() {
+        [] => format!("it applies only to a topic with a {TARGET}"),
+        all => format!("set it on the holding topics that send to it: {}", all.join(", ")),
+    };
+    progress::warn(format_args!(
+        "{config} has no effect, as `{name}` is no holding topic; {remedy}"
+    ));
 }
 
 #[cfg(test)]

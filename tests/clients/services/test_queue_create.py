@@ -6,6 +6,7 @@ from tests.clients.services.test_queues import ask, await_letters, describe, fie
 from tests.clients.suite.report import eventually, expect
 
 ENABLED = "errors.deadletterqueue.group.enable=true"
+HOLDS = "delivery.target.topic=due"
 TEN_MINUTES_MS = 600_000
 
 
@@ -71,6 +72,9 @@ def test_a_conflict_changes_nothing(site):
         ([], "--config no.such.config=1", 1, "no.such.config"),
         ([], "--dead-letter-topic NAME", 2, "name another topic"),
         ([], "--backoff 2m --max-backoff 1m", 2, "raise it"),
+        ([], "--backoff 2", 2, "lacks a unit"),
+        ([f"{topic} --config {HOLDS}"], "", 1, "queue create due"),
+        ([], f"--config {HOLDS}", 1, "a holding topic cannot be a queue"),
     )):
         name = f"conflict-{number:02}"
         for line in lines:
@@ -79,6 +83,37 @@ def test_a_conflict_changes_nothing(site):
         done = node.attempt("queue", "create", name, *flags.replace("NAME", name).split())
         assert done.returncode == code and words in done.stderr, done
         expect(state(node, name), before, f"the state after {lines} and `{flags}`")
+
+
+def test_a_bad_name_for_dead_letters_is_not_recommended(site):
+    site.plain.cli("queue", "create", "renamed")
+    done = site.plain.attempt("queue", "create", "renamed", "--dead-letter-topic=dead")
+    assert "must begin with `dlq.`" in done.stderr and "config set" not in done.stderr, done
+
+
+def test_a_queue_is_described_before_its_first_worker(site):
+    node, name = site.plain, "unworked"
+    node.cli("queue", "create", name)
+    said = node.cli("group", "describe", name)
+    assert "no worker yet" in said and "share.delivery.count.limit = 10" in said, said
+    expect(fields(describe(node, name), "type", "members", "partitions"), ["share", [], []], name)
+    node.cli("group", "reset", "unworked-reader", "--topic", name, "--to", "0")
+    for group, is_new in ((name, False), ("unworked-reader", False), ("unwroked", True)):
+        done = node.attempt("config", "set", "group", group, "consumer.session.timeout.ms=50s")
+        expect((done.returncode, "exists yet" in done.stderr), (0, is_new), f"{done}")
+    expect(node.attempt("group", "describe", "unwroked").returncode, 1, "a name of no queue")
+
+
+def test_the_groups_of_a_dead_letter_topic_are_named_before_it_is_harmed(site):
+    node = site.plain
+    node.cli("queue", "create", "harmed")
+    for line, is_named in (
+        ("topic delete dlq.harmed", True),
+        ("topic alter dlq.harmed --config cleanup.policy=compact", True),
+        ("topic delete harmed", False),
+    ):
+        said = node.cli(*line.split(), "--dry-run")
+        expect("dead-letter topic of the share group `harmed`" in said, is_named, said)
 
 
 def test_a_worker_that_polls_already_gets_the_first_job(site):

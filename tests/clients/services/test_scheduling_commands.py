@@ -66,6 +66,28 @@ def test_a_missing_target_is_named(node):
         expect((done.returncode, is_named), (0, is_missing), f"{line}: {done.stderr}")
 
 
+def test_a_config_without_effect_names_the_holding_topic(node):
+    later = schedule(node, "jobs")
+    for line, said in (
+        ("topic alter jobs --config delivery.paused=true", f"send to it: `{later.name}`"),
+        ("config set topic jobs delivery.grace.ms=1m", f"send to it: `{later.name}`"),
+        ("topic create plain --config delivery.max.delay.ms=1d", f"a topic with a {TARGET}"),
+        (f"topic alter {later.name} --config delivery.paused=true", ""),
+    ):
+        done = node.attempt(*line.split())
+        expect((done.returncode, "has no effect" in done.stderr), (0, bool(said)), f"{done}")
+        has(done.stderr, said)
+
+
+def test_removing_a_target_says_what_stops(node):
+    later = schedule(node, "jobs")
+    later.hold({"sent": 0, "distant": HOUR_MS})
+    later.await_values("sent")
+    line = ("topic", "alter", later.name, "--unset", TARGET)
+    has(node.cli(*line, "--dry-run"), "delivery would stop", "2 records, sent and waiting ones")
+    has(node.cli(*line), "scheduled delivery has stopped")
+
+
 def test_a_person_is_asked_before_records_are_sent_or_given_up(node, tmp_path):
     later = schedule(node, "jobs")
     later.hold({"a": HOUR_MS, "b": HOUR_MS})
@@ -73,7 +95,7 @@ def test_a_person_is_asked_before_records_are_sent_or_given_up(node, tmp_path):
     fill(node, "full", range(3))
     file = tmp_path / "cluster.toml"
     file.write_text(f"[[topic]]\nname = 'full'\nconfigs.{TARGET} = 'jobs'\n")
-    sending = "will send the records that it already has to `jobs`: at present up to 3 records"
+    sending = "to `jobs`, except any that it has sent before. It stores up to 3 records in all"
     for line, verb, said in (
         (f"config set topic full {TARGET}=jobs", "send", sending),
         (f"apply {file}", "apply", sending),

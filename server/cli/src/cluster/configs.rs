@@ -30,6 +30,7 @@ const DYNAMIC_DEFAULT: i8 = 3;
 pub(crate) enum Kind {
     Topic = 2,
     Broker = 4,
+    Group = 32,
 }
 
 /// By Kafka's numbers.
@@ -106,11 +107,11 @@ pub(crate) fn describe(
 
 pub(crate) struct Described {
     pub(crate) found: BTreeMap<String, Configs>,
-    /// That of the first topic whose configs the user may not see.
+    /// That of the first topic or group whose configs the user may not see.
     pub(super) denial: Option<Failure>,
 }
 
-/// As [`describe`], but also leaves out the topics that are denied.
+/// As [`describe`], but also leaves out the topics and groups that are denied.
 pub(crate) fn describe_allowed(
     node: &mut Connection,
     kind: Kind,
@@ -132,7 +133,10 @@ pub(crate) fn describe_allowed(
             }
             let name = result.resource_name;
             let checked = check(result.error_code, result.error_message, || subject(kind, &name));
-            if result.error_code == ErrorCode::TopicAuthorizationFailed {
+            if matches!(
+                result.error_code,
+                ErrorCode::TopicAuthorizationFailed | ErrorCode::GroupAuthorizationFailed
+            ) {
                 denial = denial.or(checked.err());
                 continue;
             }
@@ -189,6 +193,7 @@ pub(crate) fn submit(
 fn subject(kind: Kind, name: &str) -> String {
     match kind {
         Kind::Topic => format!("the configs of topic `{name}`"),
+        Kind::Group => format!("the configs of group `{name}`"),
         Kind::Broker if name.is_empty() => "the configs of all brokers".to_owned(),
         Kind::Broker => format!("the configs of broker {name}"),
     }

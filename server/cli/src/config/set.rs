@@ -13,8 +13,9 @@ use serde::Serialize;
 
 use crate::client::{Changes, ClientArguments, Resource, connect};
 use crate::embedded::stdin;
+use crate::escape::Escaped;
 use crate::failure::Failure;
-use crate::group::dead_letter_topic;
+use crate::group::{dead_letter_topic, unjoined};
 use crate::output::print;
 use crate::separator::pair;
 use crate::stakes::{self, Stakes};
@@ -79,6 +80,8 @@ pub(super) fn run(arguments: &SetArguments) -> Result<(), Failure> {
             return Err(Failure::Declined(format!("{resource} is not altered: {why}")));
         }
     }
+    let is_new_group = resource.kind() == ResourceType::Group
+        && unjoined::is_unknown(&mut cluster, resource.name()).unwrap_or(false);
     let mut loss = None;
     if *dry_run {
         loss = stakes::of_change(&mut cluster, resource, &changes)?;
@@ -90,6 +93,13 @@ pub(super) fn run(arguments: &SetArguments) -> Result<(), Failure> {
     }
     if resource.kind() == ResourceType::Topic {
         holding::warn_of_missing_target(&mut cluster, &changes);
+        holding::warn_of_idle_configs(&mut cluster, resource.name(), &changes);
+    }
+    if is_new_group {
+        progress::warn(format_args!(
+            "no group `{}` exists yet; its configs apply once a client uses that name",
+            Escaped(resource.name())
+        ));
     }
     for name in unknown {
         progress::warn(format_args!(

@@ -11,10 +11,11 @@ use super::members::{self, Group, Heading, Member};
 use super::pace::{self, Pace};
 use super::rebalances::{self, Rebalance};
 use super::streams::{self, Task};
-use super::{number, share, uncommitted, word};
+use super::{number, share, uncommitted, unjoined, word};
 use crate::bulk::{Brokers, Gaps, position};
 use crate::client::{ClientArguments, Cluster, Refusal, Start, Topic, connect};
 use crate::clock;
+use crate::embedded;
 use crate::failure::Failure;
 use crate::output::{Table, counted, print, print_warning};
 use crate::unread::{self, Waited};
@@ -69,9 +70,10 @@ pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
     let topics = cluster.topics()?;
     let (group, mut tasks) = match found {
         Some(group) => (group, None),
-        None => streams::find(&mut cluster, name, &topics)?
-            .map(|(group, tasks)| (group, Some(tasks)))
-            .ok_or_else(|| Failure::NoGroup(name.to_owned()))?,
+        None => match streams::find(&mut cluster, name, &topics)? {
+            Some((group, tasks)) => (group, Some(tasks)),
+            None => return without_group(&mut cluster, name, client),
+        },
     };
     let committed = committed::find(&mut cluster, name, &topics)?;
     let mut partitions = rows(&group.members, &committed);
@@ -110,6 +112,16 @@ pub(super) fn run(name: &str, client: &ClientArguments) -> Result<(), Failure> {
         gaps,
     };
     print(client.output, &described)
+}
+
+fn without_group(
+    cluster: &mut Cluster,
+    name: &str,
+    client: &ClientArguments,
+) -> Result<(), Failure> {
+    // The console's page of a group needs a real one, and offers to restore a missing one.
+    let queue = if embedded::current().is_some() { None } else { unjoined::queue(cluster, name) };
+    print(client.output, &queue.ok_or_else(|| Failure::NoGroup(name.to_owned()))?)
 }
 
 fn find_pace(

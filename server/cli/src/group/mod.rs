@@ -5,6 +5,7 @@
 //! - [`assignment`]: the bytes that members of classic groups are assigned with
 //! - [`committed`]: how far a group has read
 //! - [`uncommitted`]: where it has no offset
+//! - [`unjoined`]: a name that no client has used yet
 //! - [`rebalances`]: its last rebalances
 //! - [`share`], [`streams`]: what only groups of these types have
 //! - [`dead_letters`]: the records that a share group has given up
@@ -20,6 +21,7 @@ mod rebalances;
 mod share;
 mod streams;
 mod uncommitted;
+pub(crate) mod unjoined;
 
 mod delete;
 mod describe;

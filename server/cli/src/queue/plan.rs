@@ -10,6 +10,7 @@ use crate::client::{Changes, Cluster, Config, Resource};
 use crate::failure::Failure;
 use crate::group::dead_letters::COPY_CONFIG;
 use crate::group::{dead_letter_topic, other_type};
+use crate::holding;
 use crate::topic::create::{Created, Shape, request, validate};
 
 /// Far longer than a job's, so that a letter is still there when somebody looks.
@@ -40,6 +41,20 @@ pub(super) struct TopicPlan {
 pub(super) fn make(cluster: &mut Cluster, wanted: &Wanted<'_>) -> Result<Plan, Failure> {
     let Wanted { name, shape, dead_letter_topic: letters, .. } = *wanted;
     let jobs = topic(cluster, name, shape)?;
+    let declined = |why: &str| {
+        Failure::Declined(format!("queue `{name}` is not created, and nothing has changed: {why}"))
+    };
+    // These come alone, since the remedies of the other conflicts would be refused or be useless.
+    if let Some(target) = target(cluster, &jobs, shape)? {
+        return Err(declined(&format!(
+            "a holding topic cannot be a queue, since workers would get its jobs before they are \
+             due; make its target the queue, with `{}`",
+            shell::command("queue create", &target, "")
+        )));
+    }
+    if let Some(why) = dead_letter_topic::name_obstacle(cluster, letters)? {
+        return Err(declined(&why));
+    }
     let mut conflicts = Vec::new();
     if let Some(kind) = other_type(cluster, name)? {
         conflicts.push(format!(
@@ -51,17 +66,13 @@ pub(super) fn make(cluster: &mut Cluster, wanted: &Wanted<'_>) -> Result<Plan, F
     if jobs.request.is_none() {
         conflicts.extend(shape_conflicts(cluster, &jobs.topic, shape)?);
     }
-    conflicts.extend(match cluster.find_topic(letters)? {
-        Some(_) => dead_letter_topic::obstacle(cluster, letters)?,
-        None => dead_letter_topic::name_obstacle(cluster, letters)?,
-    });
+    if cluster.find_topic(letters)?.is_some() {
+        conflicts.extend(dead_letter_topic::obstacle(cluster, letters)?);
+    }
     let (group, conflict) = group_configs(cluster, wanted)?;
     conflicts.extend(conflict);
     if !conflicts.is_empty() {
-        return Err(Failure::Declined(format!(
-            "queue `{name}` is not created, and nothing has changed: {}",
-            conflicts.join("; also, ")
-        )));
+        return Err(declined(&conflicts.join("; also, ")));
     }
     if !group.set.is_empty() {
         cluster.alter_configs(&Resource::group(name), &group, true)?;
@@ -83,6 +94,20 @@ fn topic(cluster: &mut Cluster, name: &str, shape: &Shape) -> Result<TopicPlan, 
         }
         None => TopicPlan { topic: validate(cluster, &request)?, request: Some(request) },
     })
+}
+
+/// The target that the jobs' topic has or would get, as far as the user may see its configs.
+fn target(
+    cluster: &mut Cluster,
+    jobs: &TopicPlan,
+    shape: &Shape,
+) -> Result<Option<String>, Failure> {
+    let configs = match jobs.request {
+        None => cluster.configs(&Resource::topic(&jobs.topic.name)).unwrap_or_default(),
+        Some(_) => Vec::new(),
+    };
+    let wanted = Changes::new(&shape.configs, &[])?;
+    Ok(holding::target_after(holding::target(&configs), &wanted).map(str::to_owned))
 }
 
 /// Where an existing topic differs from the flags that were given.

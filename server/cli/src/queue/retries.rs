@@ -34,7 +34,11 @@ pub(super) struct Retries {
 
 /// Milliseconds that a group config can hold.
 fn pause(text: &str) -> Result<u32, String> {
-    let ms = i32::try_from(milliseconds(text)?);
+    let ms = milliseconds(text)?;
+    if ms != 0 && text.trim_end().ends_with(|last: char| last.is_ascii_digit()) {
+        return Err(format!("it lacks a unit; write {ms}s or {ms}ms, for example"));
+    }
+    let ms = i32::try_from(ms);
     ms.map(i32::unsigned_abs).map_err(|_| "too long for a pause; give 24d or less".to_owned())
 }
 
@@ -89,6 +93,12 @@ mod tests {
             let retries = RetryArguments::from_arg_matches(&matches).expect(flags).resolve();
             assert_eq!(retries.ok().map(|it| it.outlasts_ms), expected, "{flags}");
         }
+    }
+
+    #[test]
+    fn a_pause_needs_a_unit() {
+        assert!(pause("2").is_err_and(|why| why.contains("write 2s or 2ms")));
+        assert_eq!(["2ms", "0"].map(pause), [Ok(2), Ok(0)]);
     }
 
     #[test]

@@ -6,7 +6,7 @@ use corelog_config::table;
 
 use super::backup::Backup;
 use super::count::Count;
-use super::{Cut, Effect, Stakes, delivery, is_attended, restore_beside, words};
+use super::{Cut, Effect, Stakes, delivery, is_attended, letters, restore_beside, words};
 use crate::client::{Changes, Cluster, Config, Resource, Topic};
 use crate::failure::Failure;
 use crate::holding;
@@ -98,6 +98,10 @@ fn of_topic(
         Stakes::new(cluster, count.at_most(), summary, restore_beside(&topic.name))
     };
     stakes.summary.extend(sending.into_iter().flat_map(|sending| sending.summary));
+    if losses.contains(&Loss::Compaction) {
+        let groups = letters::writers(cluster, &topic.name, &configs);
+        stakes.summary.extend(words::letters(&groups, words::COMPACTED_LETTERS));
+    }
     Ok(Some(stakes))
 }
 

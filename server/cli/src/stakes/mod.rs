@@ -5,12 +5,14 @@
 //! - `backup`: what becomes of saved records
 //! - `configs`: what a change of configs no longer keeps
 //! - `delivery`: what follows when a topic begins or ceases to be a holding topic
+//! - `letters`: the share groups whose dead letters a topic has
 //! - `words`: the sentences
 
 mod backup;
 mod configs;
 mod count;
 mod delivery;
+mod letters;
 mod words;
 
 use std::fmt;
@@ -100,6 +102,8 @@ impl Stakes {
         let mut stakes = Stakes::of(cluster, topic, configs, Cut::Topic);
         let senders = targets.iter().filter(|(_, target)| **target == topic.name);
         stakes.summary.extend(words::senders(&Vec::from_iter(senders.map(|(name, _)| &**name))));
+        let groups = letters::writers(cluster, &topic.name, configs);
+        stakes.summary.extend(words::letters(&groups, words::WITHOUT_LETTERS));
         stakes
     }
 

@@ -6,10 +6,15 @@ use corelog_core::schedule::PAUSED;
 use super::Cut;
 use super::backup::Backup;
 use super::count::{Count, Precision};
+use crate::escape::Escaped;
 use crate::output::{counted, duration, size};
 
 pub(super) const SCHEMAS: &str =
     "These are all schemas of the registry, without which records cannot be decoded.";
+
+pub(super) const WITHOUT_LETTERS: &str = "without it, failed jobs cannot become dead letters";
+
+pub(super) const COMPACTED_LETTERS: &str = "compaction keeps only the newest letter of each key";
 
 /// `about 10 of 25 records`.
 fn share(count: &Count) -> String {
@@ -78,8 +83,9 @@ pub(super) fn unseen(count: &Count) -> String {
 /// What a new holding topic does with the records that it has.
 pub(super) fn start(name: &str, target: &str, count: &Count) -> Vec<String> {
     let first = format!(
-        "With this change, `{name}` will send the records that it already has to `{target}`: at \
-         present {}. Those without a later time in a header are due at once.",
+        "With this change, `{name}` will send the records that it already has to `{target}`, \
+         except any that it has sent before. It stores {} in all. Those without a later time in a \
+         header are due at once.",
         share(count)
     );
     [first].into_iter().chain(uncounted(count)).collect()
@@ -89,7 +95,7 @@ pub(super) fn start(name: &str, target: &str, count: &Count) -> Vec<String> {
 pub(super) fn stop(name: &str, target: &str, count: &Count) -> Vec<String> {
     let first = format!(
         "With this change, `{name}` will not send its waiting records to `{target}`, and retention \
-         and compaction may delete them: at present {}.",
+         and compaction may delete them. It stores {}, sent and waiting ones together.",
         share(count)
     );
     let last = format!("To stop the delivery and keep them, set {PAUSED}=true instead.");
@@ -98,7 +104,10 @@ pub(super) fn stop(name: &str, target: &str, count: &Count) -> Vec<String> {
 
 /// What deleting the records of a holding topic means.
 pub(super) fn unsent(target: &str) -> String {
-    format!("It is a holding topic: those that still wait will never reach `{target}`.")
+    format!(
+        "It is a holding topic, so that count includes sent records; those that still wait will \
+         never reach `{target}`."
+    )
 }
 
 /// What deleting the target of these holding topics means.
@@ -111,6 +120,16 @@ pub(super) fn senders(names: &[&str]) -> Option<String> {
     Some(format!(
         "It is the target of {all}, whose records will wait until a topic has this name again."
     ))
+}
+
+/// What a change of the dead-letter topic of these share groups means.
+pub(super) fn letters(groups: &[String], effect: &str) -> Option<String> {
+    let first = Escaped(groups.first()?);
+    let all = match groups.len() {
+        1 => format!("the share group `{first}`"),
+        count => format!("{count} share groups, such as `{first}`"),
+    };
+    Some(format!("It is the dead-letter topic of {all}: {effect}."))
 }
 
 /// What the backup has of them.

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use clap::{ArgGroup, Args};
+use corelog_core::schedule::TARGET;
 use serde::Serialize;
 
 use crate::client::{Changes, ClientArguments, Resource, connect};
@@ -75,6 +76,7 @@ pub(super) fn run(arguments: &AlterArguments) -> Result<(), Failure> {
     let has_configs = !configs.is_empty() || !unset.is_empty();
     if arguments.dry_run {
         let loss = stakes::of_change(&mut cluster, &topic, &changes)?;
+        holding::warn_of_idle_configs(&mut cluster, name, &changes);
         return print(client.output, &Preview { name, changes, dry_run: true, loss });
     } else if has_configs && !arguments.yes {
         stakes::ask_before_change(&mut cluster, &topic, &changes, client.output)?;
@@ -90,6 +92,7 @@ pub(super) fn run(arguments: &AlterArguments) -> Result<(), Failure> {
     if has_configs {
         cluster.alter_configs(&topic, &changes, false)?;
         holding::warn_of_missing_target(&mut cluster, &changes);
+        holding::warn_of_idle_configs(&mut cluster, name, &changes);
     }
     let (name, replication_factor) = (name.clone(), *replication_factor);
     print(client.output, &AlteredTopic { name, changes, replication_factor, reassignment })
@@ -98,14 +101,17 @@ pub(super) fn run(arguments: &AlterArguments) -> Result<(), Failure> {
 impl fmt::Display for Preview<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "would alter `{}`", self.name)?;
-        list(f, &self.changes)?;
+        list(f, &self.changes, "would stop")?;
         self.loss.iter().try_for_each(|loss| write!(f, "\n\n{loss}"))
     }
 }
 
-fn list(f: &mut fmt::Formatter<'_>, changes: &Changes) -> fmt::Result {
+fn list(f: &mut fmt::Formatter<'_>, changes: &Changes, stops: &str) -> fmt::Result {
     changes.set.iter().try_for_each(|setting| write!(f, "\n{setting}"))?;
-    changes.unset.iter().try_for_each(|name| write!(f, "\n{name} is the broker's"))
+    changes.unset.iter().try_for_each(|name| match name.as_str() {
+        TARGET => write!(f, "\n{name} is not set: scheduled delivery {stops}"),
+        _ => write!(f, "\n{name} is the broker's"),
+    })
 }
 
 impl fmt::Display for AlteredTopic {
@@ -114,7 +120,7 @@ impl fmt::Display for AlteredTopic {
         if let Some((factor, outcome)) = self.replication_factor.zip(self.reassignment.as_ref()) {
             write!(f, "\nreplication factor {factor}: {}", outcome.summary())?;
         }
-        list(f, &self.changes)
+        list(f, &self.changes, "has stopped")
     }
 }
 

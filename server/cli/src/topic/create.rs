@@ -70,7 +70,9 @@ pub(super) fn run(arguments: &CreateArguments) -> Result<(), Failure> {
              `corelog topic alter` changes them",
         );
     } else {
-        holding::warn_of_missing_target(&mut cluster, &Changes::new(&shape.configs, &[])?);
+        let changes = Changes::new(&shape.configs, &[])?;
+        holding::warn_of_missing_target(&mut cluster, &changes);
+        holding::warn_of_idle_configs(&mut cluster, name, &changes);
     }
     print(client.output, &done)
 }
