@@ -182,8 +182,6 @@ mod tests {
             ("produce --command-config f --sasl-user u --tls-ca c", true),
             ("produce --sasl-password p", false),
             ("acls --count 10000", true),
-            ("queue --release-every 100 --group-config a=1 --drain", true),
-            ("queue --release-every 1", false),
             ("produce --acks 0 --keys 1000", true),
             ("produce --bootstrap localhost", false),
             ("produce --topic-config flush.messages=1", true),
@@ -230,6 +228,14 @@ mod tests {
         ] {
             let arguments = ["corelog-bench"].into_iter().chain(line.split(' '));
             assert_eq!(Cli::try_parse_from(arguments).is_ok(), valid, "{line}");
+        }
+    }
+
+    #[test]
+    fn a_queue_releases_some_jobs_and_not_all() {
+        for (every, valid) in [("100", true), ("1", false)] {
+            let line = ["corelog-bench", "queue", "--group-config=a=1", "--release-every", every];
+            assert_eq!(Cli::try_parse_from(line).is_ok(), valid, "{every}");
         }
     }
 }
