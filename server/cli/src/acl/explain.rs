@@ -20,6 +20,7 @@ use crate::client::{ClientArguments, Cluster, Config, Resource, connect, feature
 use crate::escape::Escaped;
 use crate::failure::Failure;
 use crate::output::print;
+use crate::{holding, progress};
 
 /// The exit code if the operation is denied.
 const DENIED: u8 = 10;
@@ -34,7 +35,7 @@ pub(crate) struct ExplainArguments {
     client: ClientArguments,
 }
 
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 struct Question {
     /// A user's name, or TYPE:NAME
     #[arg(value_parser = binding::principal)]
@@ -113,6 +114,9 @@ struct Explanation {
     other_hosts: Vec<String>,
     /// The further groups whose members get the opposite decision from an ACL.
     other_groups: Vec<String>,
+    /// For Write on a holding topic: Write on its target, which a producer needs too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    target: Option<Box<Explanation>>,
 }
 
 pub(super) fn run(
@@ -126,7 +130,8 @@ pub(super) fn run(
             let mut acls = Acls::from_iter(acls);
             let levels = cluster.retrying(|cluster| Ok(feature_levels(cluster.any()?)?))?;
             acls.set_metadata_version(levels.get(METADATA_VERSION).copied().unwrap_or(0));
-            question.explain(&acls, &settings(&mut cluster)?)
+            let target = question.target(&mut cluster)?;
+            question.explain_with(target, &acls, &settings(&mut cluster)?)
         }
         Err(failure) if failure.has_code(ErrorCode::SecurityDisabled) => question.unrestricted(),
         Err(failure) => return Err(failure),
@@ -170,7 +175,37 @@ impl Question {
             unknown: Vec::new(),
             other_hosts: Vec::new(),
             other_groups: Vec::new(),
+            target: None,
         }
+    }
+
+    /// The target, if the question is about Write on a holding topic.
+    fn target(&self, cluster: &mut Cluster) -> Result<Option<String>, Failure> {
+        if self.operation != Operation::Write || self.resource.0 != ResourceType::Topic {
+            return Ok(None);
+        }
+        match holding::target_of(cluster, &self.resource.1) {
+            Err(failure) if failure.has_code(ErrorCode::TopicAuthorizationFailed) => {
+                progress::warn(format_args!(
+                    "without DESCRIBE_CONFIGS it is unknown whether `{}` is a holding topic, \
+                     whose producers need WRITE on its target too",
+                    Escaped(&self.resource.1)
+                ));
+                Ok(None)
+            }
+            // An ACL may have a name that no topic can have, such as `*`.
+            Err(Failure::Refused { .. }) => Ok(None),
+            found => found,
+        }
+    }
+
+    /// Also answers the same question for a holding topic's `target`.
+    fn explain_with(&self, target: Option<String>, acls: &Acls, settings: &Settings) -> Explanation {
+        let target = target.map(|name| {
+            let question = Question { resource: (ResourceType::Topic, name), ..self.clone() };
+            Box::new(question.explain(acls, settings))
+        });
+        Explanation { target, ..self.explain(acls, settings) }
     }
 
     /// A hidden setting counts as its default.
@@ -266,6 +301,13 @@ impl fmt::Display for Explanation {
                 self.unknown.join(" or ")
             )?;
         }
+        if let Some(target) = &self.target {
+            write!(
+                f,
+                "\n\n`{name}` is a holding topic, so producing to it needs WRITE on its target \
+                 too:\n{target}"
+            )?;
+        }
         Ok(())
     }
 }
@@ -321,6 +363,27 @@ mod tests {
             let text = explanation.to_string();
             assert!(explanation.allowed == allowed && text.contains(words), "{line}: {text}");
             assert_eq!(text.contains("uncertain"), words.contains(" may"), "{line}: {text}");
+        }
+    }
+
+    #[test]
+    fn write_on_a_holding_topic_is_explained_for_its_target_too() {
+        let acls = Acls::from_iter(added(&[
+            "--principal a --topic later --operation write",
+            "--principal a --topic jobs --operation write",
+        ]));
+        let question = parse("a write topic:later").expect("a valid question");
+        for (target, allowed, words) in [
+            (Some("wages"), Some(false), "its target too:\ndenied: WRITE on TOPIC `wages`"),
+            (Some("jobs"), Some(true), "its target too:\nallowed: WRITE on TOPIC `jobs`"),
+            (None, None, "allowed: WRITE on TOPIC `later`"),
+        ] {
+            let found =
+                question.explain_with(target.map(str::to_owned), &acls, &Settings::default());
+            let text = found.to_string();
+            assert!(found.allowed && text.contains(words), "{text}");
+            assert_eq!(text.contains("holding topic"), target.is_some(), "{text}");
+            assert_eq!(found.target.map(|it| it.allowed), allowed, "{text}");
         }
     }
 
