@@ -67,10 +67,19 @@ const RIGHTS: &[(&str, [&str; 4])] = &[
     ("user", ["", "", "", "ALTER"]),
 ];
 
+/// Whether a broker's message has a remedy, or names the missing right, as in "needs WRITE on t".
+fn is_explained(message: &str) -> bool {
+    let is_right = |word: &str| {
+        word.len() > 1 && word.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'_')
+    };
+    let mut needed = message.split(" needs ").skip(1).filter_map(|rest| rest.split(' ').next());
+    EXPLAINED.iter().any(|words| message.contains(*words)) || needed.any(is_right)
+}
+
 /// The remedy for a failure of `command`, such as `topic delete`, if it is a denial.
 pub(super) fn remedy(command: &str, failure: &Failure) -> Option<String> {
     let Failure::Refused { code, message, .. } = failure else { return None };
-    if message.as_ref().is_some_and(|text| EXPLAINED.iter().any(|words| text.contains(*words))) {
+    if message.as_ref().is_some_and(|text| is_explained(text)) {
         return None;
     }
     let (column, resource) = match code {
@@ -114,6 +123,22 @@ mod tests {
                 remedy.contains(expected) && remedy.is_empty() == expected.is_empty(),
                 "{remedy}"
             );
+        }
+    }
+
+    #[test]
+    fn a_denial_that_names_the_missing_right_gets_no_other() {
+        for (command, message, has_remedy) in [
+            ("topic alter", "Setting delivery.target.topic needs WRITE on wages.", false),
+            ("topic create", "Setting delivery.target.topic needs READ on later.", false),
+            ("produce", "The topic holds records; writing to it needs WRITE on that target.", false),
+            ("produce", "Authorization failed.", true),
+            ("produce", "This needs another login.", true),
+        ] {
+            let code = ErrorCode::TopicAuthorizationFailed;
+            let failure =
+                Failure::Refused { what: String::new(), code, message: Some(message.into()) };
+            assert_eq!(remedy(command, &failure).is_some(), has_remedy, "{message}");
         }
     }
 }
