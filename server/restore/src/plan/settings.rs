@@ -16,6 +16,7 @@ use corelog_metadata::metadata::record::{
 };
 use corelog_metadata::metadata::{Image, Record};
 use corelog_metadata::mirror::NAME;
+use corelog_metadata::tiered::restores::{Restore, is_unfinished};
 
 use super::some;
 use super::topics::{MIN_ISR, Planned, lower};
@@ -152,7 +153,9 @@ impl Settings<'_> {
         let (waiting, mut continued) = (self.without_login(report), Vec::new());
         for topic in topics {
             let Some(mirror) = topic.configs.get(NAME) else { continue };
-            if known.contains(mirror.as_str()) {
+            if is_unfinished(&topic.configs) {
+                report.lost.insert(self.unfinished(topic));
+            } else if known.contains(mirror.as_str()) {
                 continued.extend((!waiting.contains(mirror)).then(|| topic.name()));
             } else {
                 report.lost.insert(format!(
@@ -163,6 +166,22 @@ impl Settings<'_> {
         if !continued.is_empty() {
             report.changed.insert(format!("the mirror continues: {}", some(&continued)));
         }
+    }
+
+    /// The line about a topic that `topic restore` was loading. The snapshot may lack its origin.
+    fn unfinished(self, topic: &Planned) -> String {
+        let name = topic.name();
+        let again = match Restore::of(self.old, topic.id) {
+            Some(origin) => format!("`{}`", origin.command(name)),
+            None => format!(
+                "`corelog topic restore NAME --as {name}`, where NAME is the topic that it was \
+                 being restored from"
+            ),
+        };
+        format!(
+            "the restore of the topic {name} was unfinished, so it is read-only; start over with \
+             {again}, or give up with `corelog topic delete {name}`"
+        )
     }
 
     /// A user with a password in this cluster gets no old one, under any mechanism.

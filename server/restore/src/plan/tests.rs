@@ -21,6 +21,7 @@ use corelog_metadata::metadata::{Image, Record};
 use corelog_metadata::mirror::GROUP;
 use corelog_metadata::schedule;
 use corelog_metadata::tiered::grace::{GRACE_MS, Grace};
+use corelog_metadata::tiered::restores::{self, Restore};
 use corelog_metadata::tiered::{OWNER, RESTORING};
 use corelog_remote::cluster::{ClusterObject, Revision, TopicObject};
 use corelog_remote::manifest::{Claim, Name, ObjectRef, Purpose, RemoteLog, RemoteManifest};
@@ -375,6 +376,22 @@ fn a_mirror_that_the_store_lacks_is_lost() {
             (planned("t", "mirror.name=m", Purpose::Backup), Report::default());
         Settings { old, new }.describe_mirrors(&[topic], &mut report);
         assert_eq!((report.changed.len(), report.lost.len()), expected);
+    }
+}
+
+#[test]
+fn an_unfinished_topic_restore_is_no_lost_mirror() {
+    let origin = Restore { source_name: "later".into(), ..Restore::default() };
+    let (none, known) = (&Image::default(), &image([set(&restores::key(ID), &origin.to_string())]));
+    for (old, advice) in
+        [(known, "`corelog topic restore later --id="), (none, "--as t`, where NAME is the topic")]
+    {
+        let topic = planned("t", "mirror.name=corelog.restore", Purpose::Backup);
+        let mut report = Report::default();
+        Settings { old, new: none }.describe_mirrors(&[topic], &mut report);
+        let text = String::from_iter(report.lost);
+        assert!(text.starts_with("the restore of the topic t was unfinished"), "{text}");
+        assert!(text.contains(advice) && !text.contains("mirror"), "{text}");
     }
 }
 
