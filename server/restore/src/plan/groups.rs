@@ -45,6 +45,8 @@ pub(crate) struct Positions {
     pub(crate) restarted_groups: BTreeSet<String>,
     /// The queues that did.
     pub(crate) restarted_queues: BTreeSet<String>,
+    /// The holding topics with a partition whose scheduler has lost its progress.
+    pub(crate) resent: BTreeSet<String>,
 }
 
 impl Positions {
@@ -58,11 +60,12 @@ impl Positions {
             found.raised.extend(one.raised);
             found.restarted_groups.extend(one.restarted_groups);
             found.restarted_queues.extend(one.restarted_queues);
+            found.resent.extend(one.resent);
         }
         found.lowered.extend(lowered);
         let mut groups =
             BTreeSet::from_iter(found.offsets.iter().map(|(key, _)| key.group.as_str()));
-        groups.retain(|group| !is_reserved_group(group));
+        groups.retain(|group| !is_reserved_group(group) && *group != schedule::GROUP);
         let queues = BTreeSet::from_iter(found.shares.iter().map(|(key, _)| &*key.group));
         // The two topics were saved at different times, so an id may be in both.
         let dropped = Vec::from_iter(queues.intersection(&groups));
@@ -80,6 +83,13 @@ impl Positions {
         if !found.raised.is_empty() {
             let names = some(&Vec::from_iter(&found.raised));
             report.changed.insert(format!("offsets are raised to the restored starts: {names}"));
+        }
+        if !found.resent.is_empty() {
+            report.changed.insert(format!(
+                "holding topics send their records again, in the partitions without a usable \
+                 saved progress: {}",
+                some(&Vec::from_iter(&found.resent))
+            ));
         }
         report.restarted_groups =
             note_restarts(&found.restarted_groups, "groups", "at the first record", report);
@@ -165,16 +175,19 @@ impl Replay {
             let Some(log) = log_of(&key, &mut committed, topics) else { continue };
             // The checkpoints and marks of mirrors are offsets at their sources.
             let is_local = !is_reserved_group(key.group.as_str());
+            let is_scheduler = key.group.as_str() == schedule::GROUP;
             if is_local && committed.offset > log.end {
                 committed.offset = log.end;
                 // Uploads were late, so the target may lack any record that counts as sent.
-                if key.group.as_str() == schedule::GROUP {
+                if is_scheduler {
                     committed.metadata = "".into();
+                    positions.resent.insert(key.topic.to_string());
+                } else {
+                    positions.lowered.push(key.group.to_string());
                 }
-                positions.lowered.push(key.group.to_string());
             } else if is_local && (Offset::ZERO..log.start).contains(&committed.offset) {
                 committed.offset = log.start;
-                positions.raised.insert(key.group.to_string());
+                positions.raised.extend((!is_scheduler).then(|| key.group.to_string()));
             }
             positions.offsets.push((key, committed));
         }

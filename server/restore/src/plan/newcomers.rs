@@ -15,6 +15,7 @@ use corelog_coordinator::share::ShareKey;
 use corelog_coordinator::share::state::NO_START;
 use corelog_coordinator::share::state::record::{self as share, Progress};
 use corelog_metadata::mirror::is_reserved_group;
+use corelog_metadata::schedule;
 use corelog_remote::manifest::RemoteLog;
 
 use super::groups::{Positions, each_record, log_of, restored_log};
@@ -113,7 +114,11 @@ impl Newcomers {
             // The checkpoints and marks of mirrors are offsets at their sources.
             let is_due = !is_saved && !is_reserved_group(key.group.as_str());
             if let Some(log) = log_of(&key, &mut committed, topics).filter(|_| is_due) {
-                all.restarted_groups.insert(key.group.to_string());
+                if key.group.as_str() == schedule::GROUP {
+                    all.resent.insert(key.topic.to_string());
+                } else {
+                    all.restarted_groups.insert(key.group.to_string());
+                }
                 offsets
                     .insert(key, Committed { offset: log.start, metadata: "".into(), ..committed });
             }

@@ -369,6 +369,32 @@ fn a_progress_beyond_the_restored_end_is_dropped() {
 }
 
 #[test]
+fn the_scheduler_is_reported_by_its_holding_topics_and_is_no_group() {
+    let mut topics = [planned("t", "", Purpose::Backup)];
+    topics[0].logs[0].start = Offset(3);
+    for (offset, is_listed, is_resent) in
+        [(5, true, false), (1, true, false), (11, true, true), (5, false, true)]
+    {
+        let key = OffsetKey { group: schedule::GROUP.into(), topic: "t".into(), partition: 0 };
+        let stored = group::Record::Offset(key, Some(commit(offset))).encode();
+        let bytes = batch(0, None, &stored.key, stored.value.as_deref());
+        let (listed, unlisted) =
+            if is_listed { (bytes, Bytes::new()) } else { (Bytes::new(), bytes) };
+        let (mut replay, mut report) = (Replay::default(), Report::default());
+        replay.add(&listed, Offset::ZERO).expect("a valid record");
+        let mut newcomers =
+            Newcomers::after(&RemoteLog::default(), replay.positions(&topics), false);
+        newcomers.add(&unlisted).expect("a valid record");
+        let found = Positions::join(vec![newcomers.positions(&topics)], &mut report);
+        let groups = (report.groups, report.restarted_groups.names.len());
+        assert_eq!((found.offsets.len(), groups), (1, (0, 0)), "{report:?}");
+        let notes = report.changed.iter();
+        let notes = notes.map(|line| line.contains("their records again") && line.ends_with(": t"));
+        assert_eq!(Vec::from_iter(notes), Vec::from_iter(is_resent.then_some(true)), "{report:?}");
+    }
+}
+
+#[test]
 fn a_mirror_that_the_store_lacks_is_lost() {
     let (none, one) = (&Image::default(), &image([set("mirror.m.bootstrap.servers", "a:1")]));
     for (old, new, expected) in [(one, none, (1, 0)), (none, one, (1, 0)), (none, none, (0, 1))] {
