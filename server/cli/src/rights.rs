@@ -131,7 +131,11 @@ mod tests {
         for (command, message, has_remedy) in [
             ("topic alter", "Setting delivery.target.topic needs WRITE on wages.", false),
             ("topic create", "Setting delivery.target.topic needs READ on later.", false),
-            ("produce", "The topic holds records; writing to it needs WRITE on that target.", false),
+            (
+                "produce",
+                "The topic holds records; writing to it needs WRITE on that target.",
+                false,
+            ),
             ("produce", "Authorization failed.", true),
             ("produce", "This needs another login.", true),
         ] {

@@ -200,7 +200,12 @@ impl Question {
     }
 
     /// Also answers the same question for a holding topic's `target`.
-    fn explain_with(&self, target: Option<String>, acls: &Acls, settings: &Settings) -> Explanation {
+    fn explain_with(
+        &self,
+        target: Option<String>,
+        acls: &Acls,
+        settings: &Settings,
+    ) -> Explanation {
         let target = target.map(|name| {
             let question = Question { resource: (ResourceType::Topic, name), ..self.clone() };
             Box::new(question.explain(acls, settings))
