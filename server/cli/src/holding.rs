@@ -44,15 +44,6 @@ pub(crate) fn targets(cluster: &mut Cluster, topics: &[Topic]) -> Result<Targets
     Ok(targets)
 }
 
-/// Of one topic, which need not exist. Fails if the user may not see its configs.
-pub(crate) fn target_of(cluster: &mut Cluster, name: &str) -> Result<Option<String>, Failure> {
-    let described = cluster
-        .retrying(|cluster| describe_allowed(cluster.any()?, Kind::Topic, &[name], &[TARGET]))?;
-    let value = described.found.get(name).and_then(|configs| configs.get(TARGET));
-    let target = value.and_then(named).map(str::to_owned);
-    described.denial.map_or(Ok(target), Err)
-}
-
 /// Of all topics, as far as that can be found out.
 pub(crate) fn known_targets(cluster: &mut Cluster) -> Targets {
     cluster.topics().and_then(|topics| targets(cluster, &topics)).unwrap_or_default()

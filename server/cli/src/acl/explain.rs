@@ -11,6 +11,7 @@ use corelog_core::acl::{
     WILDCARD, host_text,
 };
 use corelog_core::metadata::image::METADATA_VERSION;
+use corelog_core::schedule::TARGET;
 use corelog_wire::error_code::ErrorCode;
 use serde::Serialize;
 
@@ -20,7 +21,7 @@ use crate::client::{ClientArguments, Cluster, Config, Resource, connect, feature
 use crate::escape::Escaped;
 use crate::failure::Failure;
 use crate::output::print;
-use crate::{holding, progress};
+use crate::progress;
 
 /// The exit code if the operation is denied.
 const DENIED: u8 = 10;
@@ -184,18 +185,23 @@ impl Question {
         if self.operation != Operation::Write || self.resource.0 != ResourceType::Topic {
             return Ok(None);
         }
-        match holding::target_of(cluster, &self.resource.1) {
+        let name = self.resource.1.as_str();
+        match cluster.topic(name).and_then(|_| cluster.configs(&Resource::topic(name))) {
+            Ok(configs) => {
+                let value = configs.iter().find(|one| one.name == TARGET).and_then(Config::text);
+                Ok(value.map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned))
+            }
             Err(failure) if failure.has_code(ErrorCode::TopicAuthorizationFailed) => {
                 progress::warn(format_args!(
                     "without DESCRIBE_CONFIGS it is unknown whether `{}` is a holding topic, \
                      whose producers need WRITE on its target too",
-                    Escaped(&self.resource.1)
+                    Escaped(name)
                 ));
                 Ok(None)
             }
             // An ACL may have a name that no topic can have, such as `*`.
-            Err(Failure::Refused { .. }) => Ok(None),
-            found => found,
+            Err(Failure::NoTopic(_) | Failure::Refused { .. }) => Ok(None),
+            Err(failure) => Err(failure),
         }
     }
 

@@ -108,7 +108,7 @@ pub(crate) fn describe(
 pub(crate) struct Described {
     pub(crate) found: BTreeMap<String, Configs>,
     /// That of the first topic or group whose configs the user may not see.
-    pub(crate) denial: Option<Failure>,
+    pub(super) denial: Option<Failure>,
 }
 
 /// As [`describe`], but also leaves out the topics and groups that are denied.
