@@ -20,6 +20,7 @@ use super::configs::BATCH;
 use super::context::Context;
 use super::coordinator::{Coordinator, Kind, Offsets, Wanted};
 use super::copiers::limits;
+use super::idle::IdleQueues;
 use super::marks::Marks;
 use super::peer::{concurrently, lock};
 use super::plan::baselines::Baselines;
@@ -63,6 +64,7 @@ pub(super) async fn sync(
     context: &Context<'_>,
     baselines: &Mutex<Baselines>,
     readings: &mut Readings,
+    idle: &mut IdleQueues,
     renews: bool,
 ) -> Synced {
     lock(baselines).next_round();
@@ -92,6 +94,7 @@ pub(super) async fn sync(
     let began = Instant::now();
     let all = Box::pin(groups.read_all()).await;
     let (reading, count) = reading(context, &all);
+    let synced = BTreeSet::from_iter(reading.keys().cloned());
     if groups.readings.read(&reading, began) && !context.promotes() {
         let held = Box::pin(bounds::hold(context, &mut groups.readings, (reading, began))).await;
         context.tolerate("groups", held);
@@ -101,6 +104,7 @@ pub(super) async fn sync(
         each.push(groups.write_all(batches));
     }
     concurrently(each).await;
+    context.tolerate("queues", Box::pin(idle.sync(context, &synced)).await);
     *readings = groups.readings;
     let has_held = groups.has_held.into_inner();
     if let Some(note) =

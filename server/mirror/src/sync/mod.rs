@@ -18,6 +18,7 @@ mod copiers;
 mod defaults;
 mod deletions;
 mod groups;
+mod idle;
 mod marks;
 mod queues;
 mod round;
