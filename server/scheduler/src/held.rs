@@ -1,9 +1,9 @@
 //! A record on its way from a holding topic to the target, or back after a refusal.
 
-use bytes::Bytes;
+use bytes::{Buf, BufMut, Bytes};
 use corelog_base::record::Record;
 use corelog_client::nonblocking::ProducerRecord;
-use corelog_metadata::schedule::headers::{ATTEMPTS, DELIVER_AFTER, DELIVER_AT, ERROR, due};
+use corelog_metadata::schedule::headers::{ATTEMPTS, DELIVER_AT, ERROR, due, time_header};
 use corelog_schedule::Key;
 
 /// A refused record waits so long at first, and twice as long each time up to the longest pause.
@@ -14,8 +14,12 @@ const LONGEST_PAUSE_MS: i64 = 3_600_000;
 /// Characters of the target's reason that a refused record carries.
 const REASON_CHARS: usize = 300;
 
-/// What the allocator adds to each allocation.
-const ALLOCATION: usize = 24;
+/// The bytes of a record's place in a timetable, whose B-tree may be half empty, and those that the
+/// allocator adds.
+const ENTRY_BYTES: usize = 2 * size_of::<(Key, Waiting, usize)>() + 16;
+
+/// Stands for the length of null.
+const NULL: u32 = u32::MAX;
 
 /// A record in a timetable.
 #[derive(Debug)]
@@ -25,12 +29,21 @@ pub(crate) enum Waiting {
     InLog(i64),
 }
 
+/// A record without the scheduler's headers. It is one allocation, because with several the
+/// allocator takes a third of the time.
+///
+/// Its bytes are whether it was compressed, the attempts, the key, the value, and each header's
+/// name and value. Each of the last four follows its length.
 #[derive(Debug)]
-pub(crate) struct Held {
-    pub(crate) record: ProducerRecord,
-    /// How often the target has refused it.
-    pub(crate) attempts: u32,
-    pub(crate) was_compressed: bool,
+pub(crate) struct Held(Box<[u8]>);
+
+/// Records as a producer takes them.
+#[derive(Debug, Default)]
+pub(crate) struct Unpacked {
+    pub(crate) records: Vec<ProducerRecord>,
+    /// How often the target has refused each.
+    pub(crate) attempts: Vec<u32>,
+    pub(crate) has_compressed: bool,
 }
 
 /// A record without a readable time is due at its timestamp. Only one that is older than its
@@ -43,44 +56,67 @@ pub(crate) fn key(record: &Record<'_>) -> Key {
 impl Waiting {
     /// The record, and the bytes that it counts for. One that is larger than a `portion` of the
     /// budget stays in the log.
-    pub(crate) fn new(source: &Record<'_>, was_compressed: bool, portion: usize) -> (Self, usize) {
-        let size = |part: Option<&[u8]>| part.map_or(0, |part| part.len() + ALLOCATION);
-        let header = |(name, value): (&[u8], _)| match is_own(name) {
-            true => 0,
-            false => size_of::<(String, Option<Bytes>)>() + size(Some(name)) + size(value),
-        };
-        // The nodes of a B-tree are half full if their keys came in order.
-        let entry = 2 * size_of::<(Key, Waiting, usize)>();
-        let headers: usize = source.headers.map(header).sum();
-        match entry + size(source.key) + size(source.value) + headers {
-            bytes if bytes > portion => (Waiting::InLog(source.offset.0), portion),
-            bytes => (Waiting::Held(Held::new(source, was_compressed)), bytes),
+    pub(crate) fn new(held: Held, offset: i64, portion: usize) -> (Waiting, usize) {
+        match ENTRY_BYTES + held.0.len() {
+            bytes if bytes > portion => (Waiting::InLog(offset), portion),
+            bytes => (Waiting::Held(held), bytes),
         }
     }
-}
-
-fn is_own(header: &[u8]) -> bool {
-    let own = [DELIVER_AT, DELIVER_AFTER, ATTEMPTS, ERROR];
-    own.iter().any(|name| header.eq_ignore_ascii_case(name.as_bytes()))
 }
 
 impl Held {
-    /// Copies a record without the scheduler's headers.
-    pub(crate) fn new(source: &Record<'_>, was_compressed: bool) -> Held {
-        let copy = |part: Option<&[u8]>| part.map(Bytes::copy_from_slice);
-        let (mut headers, mut attempts) = (Vec::new(), 0);
+    /// `scratch` is reused from record to record.
+    pub(crate) fn new(source: &Record<'_>, was_compressed: bool, scratch: &mut Vec<u8>) -> Held {
+        scratch.clear();
+        scratch.put_u8(was_compressed.into());
+        scratch.put_u32_le(0);
+        put(scratch, source.key);
+        put(scratch, source.value);
         for (name, value) in source.headers {
             if name == ATTEMPTS.as_bytes() {
-                attempts = value.and_then(|it| str::from_utf8(it).ok()?.parse().ok()).unwrap_or(0);
-            } else if !is_own(name) {
-                headers.push((String::from_utf8_lossy(name).into_owned(), copy(value)));
+                let attempts = value.and_then(|text| str::from_utf8(text).ok()?.parse().ok());
+                (&mut scratch[1..]).put_u32_le(attempts.unwrap_or(0));
+            } else if time_header(name).is_none() && name != ERROR.as_bytes() {
+                put(scratch, Some(name));
+                put(scratch, value);
             }
         }
-        headers.shrink_to_fit();
-        let (key, value) = (copy(source.key), copy(source.value));
-        let record = ProducerRecord { partition: None, timestamp: None, key, value, headers };
-        Held { record, attempts, was_compressed }
+        Held(scratch.as_slice().into())
     }
+}
+
+fn put(out: &mut Vec<u8>, field: Option<&[u8]>) {
+    out.put_u32_le(field.map_or(NULL, |bytes| bytes.len() as u32));
+    out.extend_from_slice(field.unwrap_or_default());
+}
+
+fn take<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let len = Some(rest.get_u32_le()).filter(|len| *len != NULL)?;
+    rest.split_off(..len as usize)
+}
+
+/// The records share one buffer.
+pub(crate) fn unpack(all: Vec<Held>) -> Unpacked {
+    let lens = Vec::from_iter(all.iter().map(|held| held.0.len()));
+    let mut buffer = Vec::with_capacity(lens.iter().sum());
+    all.into_iter().for_each(|held| buffer.extend_from_slice(&held.0));
+    let (buffer, mut unpacked) = (Bytes::from(buffer), Unpacked::default());
+    unpacked.records.reserve_exact(lens.len());
+    let shared = |rest: &mut &[u8]| take(rest).map(|field| buffer.slice_ref(field));
+    let mut later = &buffer[..];
+    for len in lens {
+        let mut rest = later.split_off(..len).expect("the buffer has each record");
+        unpacked.has_compressed |= rest.get_u8() != 0;
+        unpacked.attempts.push(rest.get_u32_le());
+        let (key, value, mut headers) = (shared(&mut rest), shared(&mut rest), Vec::new());
+        while !rest.is_empty() {
+            let name = String::from_utf8_lossy(take(&mut rest).unwrap_or_default());
+            headers.push((name.into_owned(), shared(&mut rest)));
+        }
+        let record = ProducerRecord { partition: None, timestamp: None, key, value, headers };
+        unpacked.records.push(record);
+    }
+    unpacked
 }
 
 /// When a record is tried again that was refused now, and so many times before.
@@ -106,7 +142,33 @@ pub(crate) fn again(
 
 #[cfg(test)]
 mod tests {
+    use corelog_base::record::{BatchBuilder, BatchHeader, Codec, NewRecord, Records};
+
     use super::*;
+
+    #[test]
+    fn a_held_record_keeps_all_but_the_schedulers_headers() {
+        let text = |text: &'static str| Some(text.as_bytes());
+        let own = [("Deliver-After", text("1s")), (ATTEMPTS, text("3")), (ERROR, text("no key"))];
+        let other = [("", None), ("trace", text("")), ("trace", text("1"))];
+        let mixed = [own[0], other[0], own[1], other[1], other[2], own[2]];
+        let mut builder = BatchBuilder::new(Codec::None);
+        builder.append(NewRecord { key: text(""), headers: &mixed, ..Default::default() });
+        builder.append(NewRecord { value: text("job"), ..Default::default() });
+        let batch = builder.build().unwrap();
+        let records =
+            Records::open(&BatchHeader::parse(&batch).unwrap(), &batch, u64::MAX).unwrap();
+        let mut scratch = Vec::new();
+        let held = records.iter().map(|record| Held::new(&record.unwrap(), false, &mut scratch));
+        let unpacked = unpack(held.collect());
+        let headers = other.map(|(name, value)| (name.to_owned(), value.map(Bytes::from_static)));
+        let expected = [
+            ProducerRecord { key: Some("".into()), headers: headers.into(), ..Default::default() },
+            ProducerRecord { value: Some("job".into()), ..Default::default() },
+        ];
+        assert_eq!(unpacked.records, expected);
+        assert_eq!((unpacked.attempts, unpacked.has_compressed), (vec![3, 0], false));
+    }
 
     #[test]
     fn a_refused_record_waits_longer_each_time() {

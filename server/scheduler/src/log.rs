@@ -107,7 +107,7 @@ impl Log {
         let mut found = None;
         read.visit(&read.batches()?, offset + 1, |record, was_compressed| {
             if record.offset.0 == offset {
-                found = Some(Held::new(record, was_compressed));
+                found = Some(Held::new(record, was_compressed, &mut Vec::new()));
             }
         })?;
         Ok(found)
@@ -194,8 +194,12 @@ impl Read {
         let (batches, deleted) = (self.batches()?, timetable.starts_at(self.start()));
         let end = batches.last().map_or(self.from, |(header, _)| header.next_offset().0);
         let Some(mut intake) = timetable.intake(self.from, end) else { return Ok(deleted) };
+        let mut scratch = Vec::new();
         self.visit(&batches, intake.offsets().end, |record, was_compressed| {
-            intake.record(held::key(record), || Waiting::new(record, was_compressed, portion));
+            intake.record(held::key(record), || {
+                let held = Held::new(record, was_compressed, &mut scratch);
+                Waiting::new(held, record.offset.0, portion)
+            });
         })?;
         Ok(deleted + intake.finish())
     }

@@ -3,14 +3,14 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use corelog_client::nonblocking::{Commit, ProducerRecord, Transactional};
+use corelog_client::nonblocking::{Commit, Transactional};
 use corelog_metadata::schedule::GROUP;
 use corelog_schedule::Checkpoint;
 use corelog_security::clock::now_ms;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::error::{Error, failed};
-use crate::held::{self, Held, Waiting};
+use crate::held::{self, Held, Unpacked, Waiting};
 use crate::partition::{LOOK_INTERVAL, Partition, Run};
 use crate::status::Outcome;
 
@@ -112,9 +112,7 @@ async fn produce(
     }
     let Partition { log, orders, .. } = run.partition;
     let target = orders.target.as_ref().expect("only a partition with a target takes records");
-    let compress = held.iter().any(|one| one.was_compressed);
-    let (mut records, attempts): (Vec<ProducerRecord>, Vec<u32>) =
-        held.into_iter().map(|one| (one.record, one.attempts)).unzip();
+    let Unpacked { mut records, attempts, has_compressed: compress } = held::unpack(held);
     let refused = producer.send(target, &records, compress).await;
     let refused = refused.map_err(failed("the target takes no records"))?;
     outcome.sent += (records.len() - refused.len()) as u64;

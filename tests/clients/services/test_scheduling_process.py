@@ -69,11 +69,11 @@ def test_more_records_than_memory_holds_arrive_in_order(site):
     node = site.node("crowded", NO_SERVICES | {"transaction.max.timeout.ms": 20_000})
     later = Schedule(node, "jobs")
     create(node, later.target)
-    # Each partition gets 1 MiB, which is a third of the small records, or less than the large ones.
+    # Each partition gets 1 MiB, which is too little for the small records or the large ones.
     create(node, later.name, f"{TARGET}=jobs", "delivery.paused=true", partitions=64)
     producer, start = Producer(node.kafka_config()), now_ms()
     for number in range(8000):
-        value = str(number) + ("x" * 300_000 if number % 2000 == 0 else "")
+        value = str(number) + "x" * (300_000 if number % 2000 == 0 else 200)
         later.add(producer, value, start - number * 7919 % 8000, partition=0)
     expect(producer.flush(WAIT_S), 0, "the unsent records")
     later.await_metric("waiting_records", 8000)
