@@ -13,7 +13,7 @@ LIST_CONFIG_RESOURCES = 74
 
 def test_the_first_worker_after_a_promotion_gets_all_jobs(site):
     source, target = (site.node(f"idle-{it}", NO_SERVICES) for it in "ab")
-    source.cli("queue", "create", "idle", "--partitions=1", "--dead-letter-topic=idle-letters")
+    source.cli("queue", "create", "idle", "--partitions=1", "--dead-letter-topic=dlq.letters")
     fill(source, "idle", range(3))
     for name in ("idle-late", "idle-used", "idle-sealed", "idle-local"):
         topic(source, name, 1)
@@ -30,7 +30,7 @@ def test_the_first_worker_after_a_promotion_gets_all_jobs(site):
             source.cli("config", "set", "group", name, f"{LIMIT}=7")
         target.cli("mirror", "promote", "idle")
     for name, key, value in [
-        ("idle", "errors.deadletterqueue.topic.name", "idle-letters"),
+        ("idle", "errors.deadletterqueue.topic.name", "dlq.letters"),
         ("idle-late", LIMIT, "7"),
         ("idle-used", LIMIT, "3"),
         ("idle-sealed", LIMIT, "3"),

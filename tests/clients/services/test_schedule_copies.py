@@ -49,10 +49,10 @@ def await_progress(source, copy, flags=""):
     eventually(is_copied, True, "the copy of the progress")
 
 
-def await_survivors(node, *values):
-    """Repeats are allowed, and the distant record still waits."""
+def await_survivors(node, *values, distant=1):
+    """Repeats are allowed, and the distant records still wait."""
     eventually(lambda: set(committed(node, "jobs")), set(values), "the sent records")
-    eventually(lambda: node.metric("corelog_scheduled_waiting_records"), 1, "the waiting records")
+    eventually(lambda: node.metric("corelog_scheduled_waiting_records"), distant, "those waiting")
 
 
 def kinds(result):
@@ -108,6 +108,9 @@ def test_a_restored_cluster_loses_no_waiting_record(site):
     own = settings(site, "store")
     old, new = site.node("schedule-old", own), site.node("schedule-new", own)
     prepare(old)
+    # The report does not count the scheduler's group. A backup that has this one has both.
+    with consumer(old, "later-than-the-progress") as client:
+        client.commit(offsets=[TopicPartition("jobs", 0, 0)], asynchronous=False)
 
     def backup():
         """The holding topic's saved end, and the number of groups with saved positions."""
@@ -129,6 +132,8 @@ def test_a_restored_cluster_loses_no_waiting_record(site):
 def test_a_restored_topic_sends_by_itself_only_in_place_of_its_source(site):
     node, _ = start(site, "schedule")
     prepare(node)
+    # A topic gets the progress from the time of its last saved change.
+    fill(node, "later", ["further"], "--deliver-after=24h")
     saved(node, "later")
     has(refusal(node, "group", "restore", GROUP), "corelog topic restore")
     source = f"--id={ask(node, 'topic', 'describe', 'later')['id']}"
@@ -145,4 +150,4 @@ def test_a_restored_topic_sends_by_itself_only_in_place_of_its_source(site):
     eventually(lambda: node.attempt("topic", "restore", "later", "--dry-run").returncode, 0,
                "the store's record of the deletion")
     has("\n".join(ask(node, "topic", "restore", "later")["changed"]), "sends to jobs again")
-    await_survivors(node, "sent", "soon")
+    await_survivors(node, "sent", "soon", distant=2)
