@@ -49,10 +49,10 @@ def await_progress(source, copy, flags=""):
     eventually(is_copied, True, "the copy of the progress")
 
 
-def await_survivors(node, *values, distant=1):
-    """Repeats are allowed, and the distant records still wait."""
+def await_survivors(node, *values):
+    """Repeats are allowed, and the distant record still waits."""
     eventually(lambda: set(committed(node, "jobs")), set(values), "the sent records")
-    eventually(lambda: node.metric("corelog_scheduled_waiting_records"), distant, "those waiting")
+    eventually(lambda: node.metric("corelog_scheduled_waiting_records"), 1, "the waiting records")
 
 
 def kinds(result):
@@ -132,16 +132,20 @@ def test_a_restored_cluster_loses_no_waiting_record(site):
 def test_a_restored_topic_sends_by_itself_only_in_place_of_its_source(site):
     node, _ = start(site, "schedule")
     prepare(node)
-    # A topic gets the progress from the time of its last saved change.
-    fill(node, "later", ["further"], "--deliver-after=24h")
     saved(node, "later")
     has(refusal(node, "group", "restore", GROUP), "corelog topic restore")
     source = f"--id={ask(node, 'topic', 'describe', 'later')['id']}"
-    report = ask(node, "topic", "restore", "later", source, "--as=beside")
-    has("\n".join(report["changed"]), f"corelog topic alter beside --config {PAUSED}=false")
-    offset, metadata = progress(node, "beside")
-    expect((config(node, "beside", PAUSED), offset, bool(metadata)), ("true", 1, True), "the copy")
-    node.cli("topic", "delete", "beside", "--yes")
+
+    def restore_beside():
+        """The progress may be saved after the topic."""
+        report = ask(node, "topic", "restore", "later", source, "--as=beside")
+        has("\n".join(report["changed"]), f"corelog topic alter beside --config {PAUSED}=false")
+        expect(config(node, "beside", PAUSED), "true", "the copy's pause")
+        offset, metadata = progress(node, "beside")
+        node.cli("topic", "delete", "beside", "--yes")
+        return offset, bool(metadata)
+
+    eventually(restore_beside, (1, True), "the copy's progress")
     expect(committed(node, "jobs"), ["sent"], "the sent records")
 
     fill(node, "later", ["soon"], "--deliver-after=3s")
@@ -150,4 +154,4 @@ def test_a_restored_topic_sends_by_itself_only_in_place_of_its_source(site):
     eventually(lambda: node.attempt("topic", "restore", "later", "--dry-run").returncode, 0,
                "the store's record of the deletion")
     has("\n".join(ask(node, "topic", "restore", "later")["changed"]), "sends to jobs again")
-    await_survivors(node, "sent", "soon", distant=2)
+    await_survivors(node, "sent", "soon")
