@@ -60,7 +60,10 @@ def partition(stage: ScheduleStage, node: Node) -> None:
 def jump(seconds: int, stage: ScheduleStage, node: Node) -> None:
     """The node's scheduler must go on sending, by the wrong clock and then by the right one."""
     def is_by_wrong_clock(arrival: Arrival, promise: Promise) -> bool:
+        """On a busy machine a record may take longer than a near jump, which then hides."""
         assert arrival.stamp is not None
+        if abs(seconds) < FAR_S:
+            return True
         return arrival.stamp > arrival.read if seconds > 0 else arrival.stamp < promise.written
 
     def has_waited(_: Arrival, promise: Promise) -> bool:

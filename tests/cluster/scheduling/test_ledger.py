@@ -16,8 +16,9 @@ NEEDS = [functools.partial(install, "go")]
 ARGUMENTS = {**ARRANGEMENTS["combined"], "make": ClockedCluster, "is_loaded": False,
              "settings": SCHEDULE_SETTINGS}
 # The cut is last: it needs root, and excuses stale deliveries until the next fault.
-SHORT_ROUND = (("ahead", 2), ("far-behind", 3), ("kill-scheduler", 2), ("two-schedulers", 1),
-               ("kill", 1), ("partition", 3))
+# Two schedulers meet only in the soak: on a busy machine the node ends the stopped one too soon.
+SHORT_ROUND = (("ahead", 2), ("far-behind", 3), ("kill-scheduler", 2), ("kill", 1),
+               ("partition", 3))
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
