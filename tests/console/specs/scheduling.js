@@ -2,6 +2,7 @@
 
 import {
   act,
+  allowErrors,
   assert,
   audit,
   cli,
@@ -38,6 +39,7 @@ test("a holding topic names its target, and its form takes a time", async () => 
   await audit(page);
   await screenshot(page, "records-deliver", { fullPage: false });
   assert.match((await submit(dialog)).command, /--deliver-at/);
+  allowErrors(/status of 400/);
   const fields = { Value: "near", Deliver: "after", Delay: "600" };
   assert.match((await act(page, "Produce", { fields, fails: true })).error, /lacks a unit/);
   await act(page, "Produce", { fields: { ...fields, Delay: "1s" } });
