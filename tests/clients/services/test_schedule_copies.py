@@ -1,9 +1,11 @@
 """What mirrors and restores leave of a holding topic's waiting records."""
 
+import contextlib
 import json
 
 from confluent_kafka import TopicPartition
 
+from tests.clients.services.test_acting import Link
 from tests.clients.services.test_mirror_commands import await_copy, mirror, refused, status
 from tests.clients.services.test_mirror_return import committed, follow, sites
 from tests.clients.services.test_mirror_sync import QUICK_AND_FULL, config, consumer, topic
@@ -18,9 +20,17 @@ GROUP, PAUSED = "__corelog_scheduler", "delivery.paused"
 
 
 def progress(node, name="later"):
-    with consumer(node, GROUP) as client:
-        [found] = client.committed([TopicPartition(name, 0)], 60)
-    return found.offset, found.metadata
+    """Not through librdkafka's Python client, which may read past the end of the metadata."""
+    asked = [{"Name": name, "PartitionIndexes": [0]}]
+
+    def fetch():
+        link.call("FindCoordinator", 3, Key=GROUP)
+        return link.call("OffsetFetch", 5, GroupId=GROUP, Topics=asked)
+
+    with contextlib.closing(Link(node, "client", None)) as link:
+        eventually(lambda: fetch()["ErrorCode"], 0, "the coordinator")
+        [found] = fetch()["Topics"][0]["Partitions"]
+    return found["CommittedOffset"], found["Metadata"]
 
 
 def await_jobs(node, values):
