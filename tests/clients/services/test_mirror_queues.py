@@ -55,13 +55,13 @@ def test_a_source_that_is_older_than_queues_causes_no_problem(site):
 
 
 @pytest.mark.parametrize("is_granted_late", [False, True], ids=["granted", "late"])
-def test_the_right_on_the_group_is_enough(site, is_granted_late):
+def test_such_a_queue_is_found_with_the_right_and_without_a_denial(site, is_granted_late):
     name = f"rights-{int(is_granted_late)}"
     source, target = (site.node(f"idle-{name}-{it}", NO_SERVICES, is_secured=True) for it in "ab")
     fill(source, queue(source, name), range(2))
     source.allow("alice", "--operation", "read,describe-configs", "--topic", "*")
     source.allow("alice", "--operation", "describe", "--group", "*", "--cluster")
-    grant = ("alice", "--operation", "describe-configs", "--group", name)
+    grant = ("alice", "--operation", "describe-configs", "--group", name, "--cluster")
     if not is_granted_late:
         source.allow(*grant)
     login = ("--from-config", source.command(user="alice")[-1])
@@ -70,8 +70,9 @@ def test_the_right_on_the_group_is_enough(site, is_granted_late):
         mirror.sync()
         mirror.follows(lambda: mirror.status()["problems"], [], "the problems")
         wanted = "latest" if is_granted_late else "earliest"
+        mirror.follows(lambda: config(target, name, RESET, "group"), wanted, "before the promotion")
+        assert 'audit: denied principal="User:alice"' not in source.logged()
         if is_granted_late:
             source.allow(*grant)
-        mirror.follows(lambda: config(target, name, RESET, "group"), wanted, "before the promotion")
         target.cli("mirror", "promote", name)
     expect(work(target, name, "-n", "2"), ["0", "1"], "the first worker's jobs")

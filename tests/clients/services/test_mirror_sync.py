@@ -28,7 +28,7 @@ WAIT_S = 60
 OFFSET_FETCH, LIST_GROUPS, API_VERSIONS = 9, 16, 18
 # The newest versions of Kafka 2.1, by API key. Its last key is 42.
 KAFKA_2_1 = {1: 10, 2: 4, 3: 7, 9: 5, 10: 2, 15: 2, 16: 2, 18: 2, 23: 2, 29: 1, 32: 2}
-READS = {*KAFKA_2_1, 50, 69, 74, 77, 90}
+READS = {*KAFKA_2_1, 50, 60, 69, 74, 77, 90}
 
 
 class Tap(Relay):

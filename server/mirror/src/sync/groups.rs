@@ -20,7 +20,7 @@ use super::configs::BATCH;
 use super::context::Context;
 use super::coordinator::{Coordinator, Kind, Offsets, Wanted};
 use super::copiers::limits;
-use super::idle::IdleQueues;
+use super::idle;
 use super::marks::Marks;
 use super::peer::{concurrently, lock};
 use super::plan::baselines::Baselines;
@@ -64,7 +64,6 @@ pub(super) async fn sync(
     context: &Context<'_>,
     baselines: &Mutex<Baselines>,
     readings: &mut Readings,
-    idle: &mut IdleQueues,
     renews: bool,
 ) -> Synced {
     lock(baselines).next_round();
@@ -104,7 +103,7 @@ pub(super) async fn sync(
         each.push(groups.write_all(batches));
     }
     concurrently(each).await;
-    context.tolerate("queues", Box::pin(idle.sync(context, &synced)).await);
+    context.tolerate("queues", Box::pin(idle::sync(context, &synced)).await);
     *readings = groups.readings;
     let has_held = groups.has_held.into_inner();
     if let Some(note) =

@@ -8,7 +8,6 @@ use tokio::time::Instant;
 
 use super::context::{Context, DEFAULT_REPLICAS, OFFSETS_RETENTION};
 use super::defaults::BrokerDefaults;
-use super::idle::IdleQueues;
 use super::peer::{Peer, lock};
 use super::plan::baselines::Baselines;
 use super::plan::offsets::Obstacle;
@@ -44,7 +43,6 @@ pub(super) struct Rounds {
     source: Option<Peer>,
     topics: Topics,
     readings: Readings,
-    idle: IdleQueues,
     defaults: BrokerDefaults,
     renewed_at: Option<Instant>,
 }
@@ -65,7 +63,7 @@ impl Rounds {
         let renews = self.renewed_at.is_none_or(|at| at.elapsed() >= renewal.min(RENEWAL_MAX));
         let (has_new_topics, groups, acls) = tokio::join!(
             Box::pin(self.topics.sync(&context)),
-            Box::pin(groups::sync(&context, baselines, &mut self.readings, &mut self.idle, renews)),
+            Box::pin(groups::sync(&context, baselines, &mut self.readings, renews)),
             Box::pin(acls::sync(&context)),
         );
         if context.promotes() {
