@@ -109,7 +109,11 @@ class Services:
         for topic, saved in logs.items():
             restored = committed(heir, topic)
             for index, (found, wanted) in enumerate(zip(restored, saved, strict=True)):
-                checks.expect(found == wanted, checks.LOST_MESSAGES,
+                # A restored scheduler sends the records of the last grace periods again.
+                repeats = {one[1] for one in found[len(wanted):]} if topic == TARGET else set()
+                assert repeats <= {one[1] for part in saved for one in part}, f"{topic}: {repeats}"
+                checks.expect(found[:len(wanted) if repeats else None] == wanted,
+                              checks.LOST_MESSAGES,
                               f"{topic}-{index} has {len(found)} records for {len(wanted)}")
         for history in (self.tiered, self.saved):
             history.stage = heir
