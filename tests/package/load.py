@@ -121,7 +121,7 @@ def check_limits(image, binaries, *options):
         assert cgroup(node, "memory/memory.limit_in_bytes", "memory.max") == f"{MEMORY}\n"
         assert cgroup(node, "cpu/cpu.cfs_quota_us", "cpu.max").split()[0] == "100000"
         check_services(8080, "before")
-        node.eventually("corelog topic create rest --partitions 8")
+        node.eventually("corelog topic create rest --partitions 8 --if-not-exists")
         with Ledger(binaries / "corelog", [9092]) as ledger:
             totals = apply_loads(binaries)
             assert node.inspect()["State"]["Running"], node.inspect()["State"]

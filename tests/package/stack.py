@@ -50,6 +50,7 @@ class Container:
         return done.returncode, done.stdout + done.stderr
 
     def eventually(self, command, input=""):
+        """Repeats the command until it succeeds. An attempt that fails may have taken effect."""
         deadline = time.monotonic() + DEADLINE
         while (done := self.execute(*command.split(), input=input))[0] != 0:
             assert time.monotonic() < deadline, f"{command}: {done}"

@@ -48,7 +48,7 @@ def write(node, address, record):
 def serves(nodes, address):
     """A topic with a replica on each node takes a record."""
     create = f"corelog topic create t --replication-factor {len(nodes)} --bootstrap {address}"
-    nodes[-1].eventually(create)
+    nodes[-1].eventually(f"{create} --if-not-exists")
     write(nodes[-1], address, "first")
 
 
@@ -162,7 +162,7 @@ def test_every_address_has_both_families_and_ipv4_rules_still_match():
         with container(*variables, *[f"--sysctl=net.ipv6.{option}=1"] * has_ipv6) as node:
             address = node.inspect()["NetworkSettings"]["IPAddress"]
             cluster_of(node)
-            node.eventually("corelog topic create guarded")
+            node.eventually("corelog topic create guarded --if-not-exists")
             acl = "corelog acl add --principal * --operation all --topic guarded"
             node.eventually(acl)
             node.eventually(f"{acl} --deny --host 127.0.0.1")
