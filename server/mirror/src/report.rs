@@ -218,7 +218,7 @@ pub struct PartitionReport {
     pub state: CopyState,
     /// The offset up to which the copy is committed.
     pub end: Option<i64>,
-    /// The offset before which the source has deleted records that the copy still has.
+    /// The offset before which the source has deleted records that the copy has yet to delete.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deleted_before: Option<i64>,
     /// The source's last known high watermark.

@@ -7,7 +7,7 @@ from confluent_kafka import TopicPartition
 
 from tests.clients.services.test_acting import Link
 from tests.clients.services.test_mirror_commands import await_copy, mirror, refused, status
-from tests.clients.services.test_mirror_return import committed, follow, sites
+from tests.clients.services.test_mirror_return import committed, follow, log_starts, sites
 from tests.clients.services.test_mirror_sync import QUICK_AND_FULL, config, consumer, topic
 from tests.clients.services.test_queues import ask, fill
 from tests.clients.services.test_restore import RESTORE, saved_groups, settings
@@ -100,6 +100,33 @@ def test_a_promotion_needs_a_pause_and_repeats_nothing(site, is_full):
             expected.append(f"new-{len(expected)}")
             fill(copy, "later", expected[-1:])
             await_jobs(copy, expected)
+
+
+def test_what_the_source_sends_after_the_targets_failover_is_not_lost(site):
+    with sites(site, "apart") as (east, west):
+        prepare(east)
+        topic(east, "plain", 1)
+        follow(east, west, "jobs", "later", "plain")
+        await_progress(east, west)
+        mirror(west, "failover m --topics=jobs")
+        eventually(lambda: "target_sealed" in kinds(status(west)), True, "the note")
+        fill(east, "later", ["missed"])
+        await_jobs(east, ["sent", "missed"])
+        await_copy(east, west, "later")
+        # The scheduler deletes in the same way. The second deletion shows when the first is due.
+        east.cli("topic", "delete-records", "later", "--before", "3")
+        east.cli("topic", "delete-records", "plain", "--before", "1")
+
+        def starts():
+            follow(east, west)
+            return log_starts(west, "plain")
+
+        eventually(starts, [1], "the deletion in an ordinary topic")
+        expect(log_starts(west, "later"), [0], "the start of the holding topic's copy")
+        east.kill()
+        assert "schedule_paused" in kinds(mirror(west, "failover m"))
+        pause(west, False)
+        await_survivors(west, "sent", "missed")
 
 
 def test_a_copy_does_not_send_to_an_unrelated_local_topic(site):

@@ -241,12 +241,14 @@ impl Table {
             let origin = [SOURCE, ADOPTED].map(config);
             let allowance = compaction::allowance(&topic.configs);
             let is_purged = repartition::is_purged(&name, &topic.configs);
+            let keeps_deleted = work.has_sealed_target(&name);
             for (&index, &epoch) in &topic.led {
                 let id = former.remove(&(topic_id, index, origin.clone())).unwrap_or_else(|| {
                     self.add(Place { topic: name.clone(), topic_id, index, epoch }, origin.clone())
                 });
                 self.update(id, |slot, _| {
                     slot.machine.allow(allowance, is_purged);
+                    slot.machine.keep_deleted(keeps_deleted);
                     if std::mem::replace(&mut slot.local.epoch, epoch) != epoch {
                         slot.machine.compare_again();
                     }

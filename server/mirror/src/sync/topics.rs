@@ -160,7 +160,10 @@ impl Topics {
             }
             // A new topic's target may be created in this very round.
             if !is_mirrored && context.followed.contains(name) {
-                let note = schedules::without_target(name, target);
+                let note = match context.work.sealed.contains_key(target) {
+                    true => schedules::after_target(name, target),
+                    false => schedules::without_target(name, target),
+                };
                 self.problems.entry(name.to_owned()).or_default().push(note);
             }
         }

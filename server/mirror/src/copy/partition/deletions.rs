@@ -3,6 +3,9 @@
 //! An application may delete its input as soon as it has committed it, while the sync still holds
 //! that offset back. A failover needs that input. So a deletion waits until the sync has released
 //! offsets that it has read after the deletion.
+//!
+//! The copy of a holding topic whose target is sealed follows no further deletion: the source
+//! deletes what it has sent, and that has not reached this cluster's target.
 
 use std::collections::VecDeque;
 
@@ -21,6 +24,8 @@ pub(super) struct Deletions {
     /// The highest one that need not wait.
     due: i64,
     waiting: VecDeque<Deletion>,
+    /// No further one becomes due by waiting.
+    is_stopped: bool,
 }
 
 #[derive(Debug)]
@@ -58,9 +63,18 @@ impl Deletions {
 }
 
 impl Partition {
-    /// The offset before which the source has deleted records that the copy still has.
+    /// Whether the copy keeps what the source deletes, apart from what is due already.
+    pub(in crate::copy) fn keep_deleted(&mut self, keeps: bool) {
+        self.deletions.is_stopped = keeps;
+        if keeps {
+            self.deletions.waiting.clear();
+        }
+    }
+
+    /// The offset before which the source has deleted records that the copy has yet to delete.
     pub(in crate::copy) fn deleted_before(&self) -> Option<i64> {
-        let start = self.source_start.min(self.committed?);
+        let limit = if self.deletions.is_stopped { self.deletions.due } else { i64::MAX };
+        let start = self.source_start.min(self.committed?).min(limit);
         (self.is_following() && start > self.start).then_some(start)
     }
 

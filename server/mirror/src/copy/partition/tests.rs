@@ -234,6 +234,27 @@ fn deleted_records_stay_for_a_while_if_offsets_are_held_back() {
 }
 
 #[test]
+fn a_copy_that_keeps_deleted_records_outlasts_every_wait() {
+    // The source before and after the copy begins to keep them.
+    for (before, after, hold, expected) in [
+        ("abc", "___d", 0, "0..4 Copying"),
+        ("_bc", "___d", 0, "1..4 Copying"),
+        ("_bc", "___d", HOUR, "0..4 Copying"),
+    ] {
+        let mut world = World { hold, ..World::after("abc") };
+        world.follow(before, 5);
+        world.machine.keep_deleted(true);
+        world.follow(after, 910);
+        assert_eq!(world.outcome(), expected, "{before}, then {after}");
+        // A promotion would delete up to this offset.
+        assert!(world.report().deleted_before <= Some(world.start));
+        world.machine.keep_deleted(false);
+        world.follow(after, 910);
+        assert_eq!(world.outcome(), "3..4 Copying");
+    }
+}
+
+#[test]
 fn a_source_that_keeps_deleting_is_followed_behind_the_held_offsets() {
     let mut world = World { hold: 30_000, ..World::after("a") };
     for start in 0..40 {

@@ -49,6 +49,19 @@ pub(crate) fn without_target(topic: &str, target: &str) -> Problem {
     Problem::note("target_omitted", text, remedy)
 }
 
+/// The note on a holding topic that is still mirrored after the seal of its target.
+pub(crate) fn after_target(topic: &str, target: &str) -> Problem {
+    let text = format!(
+        "the target {} of holding topic {} is sealed, so the holding topic's copy is paused, and \
+         keeps all records that the source sends or deletes",
+        quoted(target),
+        quoted(topic)
+    );
+    let resume = shell::command("topic alter", topic, &format!("--config {PAUSED}=false"));
+    let remedy = format!("to have them sent here, promote or fail over that too, and run `{resume}`");
+    Problem::note("target_sealed", text, remedy)
+}
+
 /// The fault of a promotion that leaves a mirrored target behind. If that failed over later, it
 /// could lack records that the exact progress counts as sent.
 pub(crate) fn before_target(topic: &str, target: &str) -> Problem {
