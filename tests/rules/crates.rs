@@ -177,6 +177,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
             "corelog-mirror",
             "corelog-registry",
             "corelog-remote",
+            "corelog-schedule",
             "corelog-wire",
         ],
         &["glommio", "io-uring"],

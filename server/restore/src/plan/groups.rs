@@ -17,7 +17,7 @@ use corelog_metadata::schedule;
 use corelog_remote::manifest::RemoteLog;
 
 use super::topics::Planned;
-use super::{SHOWN, some};
+use super::{SHOWN, progress, some};
 use crate::report::{Names, Report};
 
 /// A commit or a deletion, with the offset of its record. The later record wins.
@@ -176,6 +176,9 @@ impl Replay {
             // The checkpoints and marks of mirrors are offsets at their sources.
             let is_local = !is_reserved_group(key.group.as_str());
             let is_scheduler = key.group.as_str() == schedule::GROUP;
+            if is_scheduler {
+                progress::truncate(&mut committed, log.end);
+            }
             if is_local && committed.offset > log.end {
                 committed.offset = log.end;
                 // Uploads were late, so the target may lack any record that counts as sent.

@@ -8,6 +8,7 @@ pub(crate) mod listing;
 pub(crate) mod newcomers;
 pub(crate) mod ownership;
 pub(crate) mod positions;
+mod progress;
 pub(crate) mod retention;
 pub(crate) mod schedules;
 pub(crate) mod settings;

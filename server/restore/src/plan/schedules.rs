@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use corelog_base::id::Timestamp;
+use corelog_config::setting::Setting;
+use corelog_config::table::find_topic;
+use corelog_config::value::Value;
 use corelog_metadata::mirror::NAME;
 use corelog_metadata::schedule::{GRACE_MS, PAUSED, target_in};
 use corelog_remote::cluster::TopicObject;
 
 use super::positions::Position;
-
-/// The default of [`GRACE_MS`].
-const USUAL_GRACE_MS: u64 = 600_000;
 
 /// Pauses a holding topic that gets the `name`, unless the restore only undoes its deletion. Any
 /// other would repeat what its source has sent, or still sends. Returns the line for the report.
@@ -37,7 +37,15 @@ pub(crate) fn pause(
 /// target may each be two intervals behind, and the scheduler rewinds by only one grace period.
 pub(crate) fn margin_ms(configs: &BTreeMap<String, String>, interval_ms: Option<u64>) -> u64 {
     let grace_ms = configs.get(GRACE_MS).and_then(|ms| ms.trim().parse().ok());
-    interval_ms.unwrap_or(0).saturating_mul(2).saturating_sub(grace_ms.unwrap_or(USUAL_GRACE_MS))
+    let grace_ms = grace_ms.unwrap_or_else(default_grace_ms);
+    interval_ms.unwrap_or(0).saturating_mul(2).saturating_sub(grace_ms)
+}
+
+fn default_grace_ms() -> u64 {
+    match find_topic(GRACE_MS).and_then(Setting::default_value) {
+        Some(Value::Number(ms)) => ms.unsigned_abs(),
+        other => unreachable!("{GRACE_MS} is a number with a default, not {other:?}"),
+    }
 }
 
 /// The time at which the progress was `found`, or that of its removal. The store may learn of a

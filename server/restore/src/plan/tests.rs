@@ -28,6 +28,7 @@ use corelog_remote::manifest::{Claim, Name, ObjectRef, Purpose, RemoteLog, Remot
 
 use super::groups::{Positions, Replay};
 use super::newcomers::Newcomers;
+use super::positions::{Position, State};
 use super::ownership::{Stage, last_seen_ms, must_take, stage};
 use super::retention::{Defaults, missing};
 use super::settings::{Settings, config, grant};
@@ -391,6 +392,40 @@ fn the_scheduler_is_reported_by_its_holding_topics_and_is_no_group() {
         let notes = report.changed.iter();
         let notes = notes.map(|line| line.contains("their records again") && line.ends_with(": t"));
         assert_eq!(Vec::from_iter(notes), Vec::from_iter(is_resent.then_some(true)), "{report:?}");
+    }
+}
+
+#[test]
+fn a_restored_progress_covers_no_offset_beyond_the_restored_end() {
+    let mut topics = [planned("t", "", Purpose::Backup)];
+    // Offset 1 waits, and the others below 9 were sent a grace period ago.
+    let progress = |end: i64| {
+        let (sent, waiting) = (format!("1 {end} 500 0"), " 1 1 1 900");
+        let metadata = format!("1;7 8 0 {end} 600;{sent};{sent};{sent};{waiting}").into();
+        Committed { metadata, ..commit(1) }
+    };
+    for (end, covered) in [(4, 4), (9, 9), (10, 9)] {
+        let (range, expected) = (Offset::ZERO..Offset(end), progress(covered));
+        (topics[0].logs[0].start, topics[0].logs[0].end) = (range.start, range.end);
+        let key = OffsetKey { group: schedule::GROUP.into(), topic: "t".into(), partition: 0 };
+        let stored = group::Record::Offset(key, Some(progress(9))).encode();
+        let (bytes, mut replay) =
+            (batch(0, None, &stored.key, stored.value.as_deref()), Replay::default());
+        replay.add(&bytes, Offset::ZERO).expect("a valid record");
+        let of_cluster = replay.positions(&topics);
+        assert_eq!(of_cluster.offsets[0].1.metadata, expected.metadata);
+
+        let mut of_topic = Position {
+            group: schedule::GROUP.into(),
+            topic: None,
+            topic_id: None,
+            partition: 0,
+            state: State::Offset(progress(9)),
+            time: Timestamp(1),
+            removal: None,
+        };
+        of_topic.fit_progress(&range);
+        assert_eq!(of_topic.state, State::Offset(expected));
     }
 }
 

@@ -168,7 +168,7 @@ pub(super) async fn give_progress(
 ) -> Result<()> {
     progress.retain_mut(|one| {
         let range = usize::try_from(one.partition).ok().and_then(|index| ranges.get(index));
-        range.inspect(|range| one.state.move_into(range)).is_some()
+        range.inspect(|range| one.fit_progress(range)).is_some()
     });
     Coordinators::new(cx).set(topic, progress, &BTreeMap::new()).await
 }

@@ -13,7 +13,7 @@ use corelog_coordinator::group::record::Committed;
 use corelog_coordinator::share::state::record::Progress;
 
 pub(crate) use self::replay::{Replay, Wanted};
-use super::{some, time};
+use super::{progress, some, time};
 use crate::report::Report;
 
 /// One deletion removes positions within this time, on any coordinator.
@@ -63,6 +63,16 @@ pub(crate) struct Present<'a> {
     pub(crate) id: TopicId,
     /// The topic from which it was restored.
     pub(crate) source: Option<TopicId>,
+}
+
+impl Position {
+    /// Moves a scheduler's progress into its restored log.
+    pub(crate) fn fit_progress(&mut self, range: &Range<Offset>) {
+        self.state.move_into(range);
+        if let State::Offset(committed) = &mut self.state {
+            progress::truncate(committed, range.end);
+        }
+    }
 }
 
 impl State {
