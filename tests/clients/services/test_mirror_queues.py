@@ -68,11 +68,15 @@ def test_such_a_queue_is_found_with_the_right_and_without_a_denial(site, is_gran
     with Mirror(target, name, source.bootstrap, *login) as mirror:
         mirror.follows(lambda: mirror.status()["lag_records"], 0, "the lag")
         mirror.sync()
-        mirror.follows(lambda: mirror.status()["problems"], [], "the problems")
+        if is_granted_late:
+            mirror.reports("config_omitted", "lacks DescribeConfigs on the cluster")
+        mirror.follows(lambda: [one["is_fault"] for one in mirror.status()["problems"]],
+                       [False] if is_granted_late else [], "the problems")
         wanted = "latest" if is_granted_late else "earliest"
         mirror.follows(lambda: config(target, name, RESET, "group"), wanted, "before the promotion")
         assert 'audit: denied principal="User:alice"' not in source.logged()
         if is_granted_late:
             source.allow(*grant)
+            mirror.follows(lambda: mirror.status()["problems"], [], "the problems with the right")
         target.cli("mirror", "promote", name)
     expect(work(target, name, "-n", "2"), ["0", "1"], "the first worker's jobs")
