@@ -15,11 +15,11 @@ use corelog_core::metadata::tiering::TieringCommand;
 use corelog_core::metadata::{Command, Image, Outcome};
 use corelog_core::mirror::CLIENT_ID;
 use corelog_core::remote::store::{Operation, StoreResult};
-use corelog_kafka::{Actor, LocalListener, record_service_changes, restored_offsets};
+use corelog_kafka::{Actor, LocalListener, RESTORE_CLIENT_ID, record_service_changes, restored_offsets};
 use corelog_metrics::monitor::{Monitor, RestoreOrders};
 use corelog_metrics::version::VERSION;
 use corelog_restore::Jobs;
-use corelog_restore::host::{GROUPS_CLIENT_ID, Host, Moved, Node, Operator};
+use corelog_restore::host::{Host, Moved, Node, Operator};
 use corelog_security::clock::now_ms;
 use corelog_security::endpoint::NodeSecurity;
 use corelog_store::Store;
@@ -101,6 +101,10 @@ impl Host for BrokerHost {
         })
     }
 
+    fn groups_client_id(&self) -> &'static str {
+        RESTORE_CLIENT_ID
+    }
+
     fn record(&self, Operator { principal, host, .. }: &Operator, moved: &Moved<'_>) {
         let change = restored_offsets((moved.group, moved.is_queue), moved.topic, &moved.offsets);
         let Some((monitor, change)) = self.monitor.upgrade().zip(change) else { return };
@@ -110,7 +114,7 @@ impl Host for BrokerHost {
             principal: principal.clone(),
             // ACLs have an IPv6 address in its long form.
             host: host.parse::<IpAddr>().map_or_else(|_| host.clone(), |it| it.to_string()),
-            client_id: GROUPS_CLIENT_ID.to_owned(),
+            client_id: RESTORE_CLIENT_ID.to_owned(),
             api: api.name().to_owned(),
         };
         let has_authorizer = self.config.security.authorizer.is_some();

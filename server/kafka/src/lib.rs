@@ -97,7 +97,7 @@ use corelog_config::broker::Config;
 use corelog_metrics::monitor::Monitor;
 
 pub use acting::{Actor, LocalListener};
-pub use authorization::record_service_changes;
+pub use authorization::{RESTORE_CLIENT_ID, record_service_changes};
 pub use authorization::{audit_http_denial, audit_service_check, audit_service_denial};
 pub use certificates::{RestoreCertificates, TlsListener};
 pub use credentials::ImageCredentials;

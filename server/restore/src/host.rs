@@ -29,13 +29,13 @@ pub trait Host: Connector {
     /// The controller's decision; `None` if there was none in time.
     fn command(&self, command: TieringCommand) -> BoxFuture<'_, Option<Result<(), String>>>;
 
+    /// The client id under which a running cluster's groups get their positions. A coordinator
+    /// leaves these changes to [`Host::record`].
+    fn groups_client_id(&self) -> &'static str;
+
     /// Passes positions that were set to the list of changes and the audit log, without waiting.
     fn record(&self, operator: &Operator, moved: &Moved<'_>);
 }
-
-/// The client id under which a running cluster's groups get their positions. Under a copier's,
-/// offsets change only in mirrored topics. A coordinator leaves these changes to [`Host::record`].
-pub const GROUPS_CLIENT_ID: &str = "corelog-restore";
 
 /// The positions that a group has got in one topic.
 #[derive(Debug)]

@@ -29,7 +29,8 @@ pub struct Holding {
     pub id: [u8; 16],
     /// The topic that gets the records.
     pub target: String,
-    /// The target's id and its number of partitions, if it exists.
+    /// The target's id and its number of partitions, if it exists. Nothing reads it: it only makes
+    /// the assignment differ when the target is created again or grows.
     pub target_shape: Option<([u8; 16], u32)>,
     /// Why nothing may be sent.
     pub obstacle: Option<Obstacle>,
@@ -54,7 +55,8 @@ pub struct Led {
     pub with_other_id: Inherit,
 }
 
-/// What the scheduler takes over of a progress of another origin.
+/// What the scheduler takes over of a progress of another origin. This is [`Inheritance`] in a form
+/// that can be serialized, since the engine may not depend on serde.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Inherit {
     /// It belongs to another topic of this name.

@@ -22,6 +22,7 @@ pub use audit::audit_http_denial;
 pub(crate) use audit::{NOT_LOADED, audit_denial};
 pub(crate) use connection::is_broker;
 pub use recording::record_service_changes;
+pub use reserved::RESTORE_CLIENT_ID;
 pub use services::{audit_service_check, audit_service_denial};
 
 /// The parts of the check of a whole request that depend on its API.

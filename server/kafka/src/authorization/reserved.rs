@@ -9,8 +9,9 @@ use crate::call::Call;
 use crate::mirror_rules::{self, Sender};
 use crate::translate::ApiError;
 
-/// The client id under which a restore sets the positions of groups in a running cluster.
-const RESTORE: &str = "corelog-restore";
+/// The client id under which a restore sets the positions of groups in a running cluster. Under a
+/// copier's, offsets change only in mirrored topics.
+pub const RESTORE_CLIENT_ID: &str = "corelog-restore";
 
 impl Call {
     /// Whether a node's scheduler has sent the request.
@@ -21,7 +22,7 @@ impl Call {
     /// Whether a restore has sent the request. It acts with its node's rights, and records its
     /// changes itself under the name of its operator.
     pub(crate) fn is_restore(&self) -> bool {
-        self.client.is_node() && *self.client_id == *RESTORE
+        self.client.is_node() && *self.client_id == *RESTORE_CLIENT_ID
     }
 
     /// Whether a list of groups has the scheduler's, which mirrors and restores copy. A mirror is

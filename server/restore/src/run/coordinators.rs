@@ -23,7 +23,7 @@ use corelog_wire::messages::offset_fetch::{OffsetFetchRequest, OffsetFetchReques
 use super::context::{Context, all};
 use super::groups;
 use crate::error::{Result, check};
-use crate::host::{GROUPS_CLIENT_ID, Host, Moved};
+use crate::host::{Host, Moved};
 use crate::plan::positions::{Position, State};
 
 struct Plain(Arc<dyn Host>);
@@ -34,7 +34,8 @@ impl Connector for Plain {
         broker: Option<&'a Broker>,
         identity: &'a Identity,
     ) -> BoxFuture<'a, Result<Connection, ClientError>> {
-        Box::pin(async move { Ok(self.0.connect(broker, identity).await?.named(GROUPS_CLIENT_ID)) })
+        let client_id = self.0.groups_client_id();
+        Box::pin(async move { Ok(self.0.connect(broker, identity).await?.named(client_id)) })
     }
 }
 
