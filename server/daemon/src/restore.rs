@@ -15,7 +15,9 @@ use corelog_core::metadata::tiering::TieringCommand;
 use corelog_core::metadata::{Command, Image, Outcome};
 use corelog_core::mirror::CLIENT_ID;
 use corelog_core::remote::store::{Operation, StoreResult};
-use corelog_kafka::{Actor, LocalListener, RESTORE_CLIENT_ID, record_service_changes, restored_offsets};
+use corelog_kafka::{
+    Actor, LocalListener, RESTORE_CLIENT_ID, record_service_changes, restored_offsets,
+};
 use corelog_metrics::monitor::{Monitor, RestoreOrders};
 use corelog_metrics::version::VERSION;
 use corelog_restore::Jobs;

@@ -44,15 +44,18 @@ pub(crate) fn topic_findings(image: &Image) -> Vec<Finding> {
     let unfinished = image.topics().filter(|topic| is_unfinished(&topic.configs));
     let findings = unfinished.filter(|_| !is_restoring(image)).map(|topic| {
         let name = &topic.name;
-        let command = match Restore::of(image, topic.id) {
-            Some(origin) => origin.command(name),
-            None => format!("corelog topic restore NAME --as {name}"),
+        let again = match Restore::of(image, topic.id) {
+            Some(origin) => {
+                format!("run `{}`, which shows the progress or resumes", origin.command(name))
+            }
+            // The origin was lost with its cluster.
+            None => format!(
+                "start over with `corelog topic restore {name}`, or if it is a copy of another \
+                 topic, restore that one with `--as {name}`"
+            ),
         };
         let problem = format!("the restore of the topic {name} is unfinished, so it is read-only");
-        let remedy = format!(
-            "run `{command}`, which shows the progress or resumes; or give up with `corelog topic \
-             delete {name}`"
-        );
+        let remedy = format!("{again}; or give up with `corelog topic delete {name}`");
         Finding::fault("topic_restoring", problem, remedy)
     });
     findings.collect()

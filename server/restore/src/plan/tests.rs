@@ -28,8 +28,8 @@ use corelog_remote::manifest::{Claim, Name, ObjectRef, Purpose, RemoteLog, Remot
 
 use super::groups::{Positions, Replay};
 use super::newcomers::Newcomers;
-use super::positions::{Position, State};
 use super::ownership::{Stage, last_seen_ms, must_take, stage};
+use super::positions::{Position, State};
 use super::retention::{Defaults, missing};
 use super::settings::{Settings, config, grant};
 use super::topics::{Destination, Planned, Saved};

@@ -58,7 +58,8 @@ pub(crate) fn after_target(topic: &str, target: &str) -> Problem {
         quoted(topic)
     );
     let resume = shell::command("topic alter", topic, &format!("--config {PAUSED}=false"));
-    let remedy = format!("to have them sent here, promote or fail over that too, and run `{resume}`");
+    let remedy =
+        format!("to have them sent here, promote or fail over that too, and run `{resume}`");
     Problem::note("target_sealed", text, remedy)
 }
 
