@@ -300,7 +300,10 @@ impl Delivery {
             let queue = self.queues.get_mut(&id).expect("a timer goes with its share-partition");
             queue.timer = None;
             let expired = queue.on_time(now);
-            let resumed = queue.state.as_mut().map_or(0, |state| state.resume(now)) as u64;
+            let resumed = match &mut queue.state {
+                Some(state) => (state.adapt_more(&queue.config) + state.resume(now)) as u64,
+                None => 0,
+            };
             self.counts.expired += expired;
             self.spent += 1 + (expired + resumed) / 16;
             self.mark_ready(id);

@@ -48,6 +48,8 @@ pub struct SharePartition {
     stored: Stored,
     /// The start offset of the write in flight, and whether that write counts finished records.
     writing: Option<(Offset, bool)>,
+    /// The offset from which pauses may still have the length of earlier configs.
+    unadapted: Option<Offset>,
     redeliveries: u64,
     discards: Discards,
 }

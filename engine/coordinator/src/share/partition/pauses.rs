@@ -7,7 +7,7 @@ use crate::share::partition::SharePartition;
 use crate::share::partition::ranges::{Pause, Range};
 use crate::share::settings::ShareGroupConfig;
 
-/// Ranges whose pauses one call ends.
+/// Ranges whose pauses one call ends or adapts.
 const RESUMED: usize = 1_024;
 
 impl Range {
@@ -35,20 +35,33 @@ impl SharePartition {
         }
     }
 
-    /// Gives the running pauses the length that the group's configs have now.
+    /// Gives the running pauses the length that the group's configs have now. If those are many,
+    /// some are left for [`adapt_more`](Self::adapt_more), and no pause ends until it has done all.
     pub fn adapt_pauses(&mut self, config: &ShareGroupConfig) {
-        for first in self.ranges.indexes().paused.clone() {
+        self.unadapted = Some(Offset::ZERO);
+        self.adapt_more(config);
+    }
+
+    /// Adapts some of the pauses that were left, and returns their number.
+    pub fn adapt_more(&mut self, config: &ShareGroupConfig) -> usize {
+        let Some(from) = self.unadapted else { return 0 };
+        let mut paused = self.ranges.indexes().paused.range(from..).copied();
+        let some = Vec::from_iter(paused.by_ref().take(RESUMED));
+        self.unadapted = paused.next();
+        for &first in &some {
             self.ranges.update(first, |range| {
                 let since = range.pause.expect("the range is paused").since;
                 range.pause_from(since, config);
             });
         }
+        some.len()
     }
 
-    /// When the next pause ends.
+    /// When the next pause ends. While some are left to adapt, this is a time in the past.
     #[must_use]
     pub fn next_pause_end(&self) -> Option<Instant> {
-        self.ranges.indexes().pause_ends.first().map(|(until, _)| *until)
+        let next = self.ranges.indexes().pause_ends.first().map(|(until, _)| *until);
+        self.unadapted.map(|_| Instant(0)).or(next)
     }
 
     /// Ends pauses that have lasted long enough, and returns their number. If those are many, some
@@ -56,6 +69,7 @@ impl SharePartition {
     pub fn resume(&mut self, now: Instant) -> usize {
         let mut count = 0;
         while count < RESUMED
+            && self.unadapted.is_none()
             && let Some(&(until, first)) = self.ranges.indexes().pause_ends.first()
             && until <= now
         {

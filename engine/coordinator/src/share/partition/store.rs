@@ -57,6 +57,7 @@ impl SharePartition {
             horizon: start,
             stored: Stored::at(NO_START),
             writing: None,
+            unadapted: None,
             redeliveries: 0,
             discards: Discards::default(),
         }

@@ -111,6 +111,24 @@ fn a_changed_config_applies_to_running_pauses() {
 }
 
 #[test]
+fn many_pauses_are_adapted_in_steps_and_none_ends_early_meanwhile() {
+    let mut queue = queue(&[(0, 5_000)]);
+    let waiting = Vec::from_iter((0..2_500).map(|at| stored(2 * at, 2 * at, Available, 1)));
+    queue.state = SharePartition::load(Offset(0), &waiting);
+    queue.state.begin_backoff(queue.now, &queue.config);
+    queue.config.backoff = Some(Backoff { first_ms: 60_000, max_ms: 60_000 });
+    queue.state.adapt_pauses(&queue.config);
+    for count in [1_024, 452] {
+        assert_eq!(queue.state.next_pause_end(), Some(Instant(0)));
+        assert_eq!(queue.state.resume(Instant(2 * SECOND)), 0);
+        assert_eq!(queue.state.adapt_more(&queue.config), count);
+        queue.state.check();
+    }
+    assert_eq!(queue.state.adapt_more(&queue.config), 0);
+    assert!(queue.await_pause() >= 60 * SECOND);
+}
+
+#[test]
 fn a_deleted_record_does_not_wait() {
     for letters in [None, dead_letters()] {
         let mut queue = queue(&[(0, 4)]);
