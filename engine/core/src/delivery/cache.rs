@@ -59,6 +59,12 @@ impl Run {
         batches + size_of_val(&self.extents[..]) as u64
     }
 
+    /// The mean bytes of an offset, rounded up.
+    fn offset_bytes(&self) -> u64 {
+        let Some(first) = self.extents.first() else { return 0 };
+        (self.end - first.bytes.start).div_ceil(self.until.0.abs_diff(first.first.0).max(1))
+    }
+
     /// The batches from the one with this offset on.
     pub(super) fn extents_from(&self, offset: Offset) -> &[Extent] {
         &self.extents[self.extents.partition_point(|extent| extent.end <= offset)..]
@@ -146,6 +152,7 @@ pub(super) struct Cache {
     /// The last used first.
     runs: Vec<Run>,
     retries: Vec<Run>,
+    offset_bytes: u64,
 }
 
 impl Cache {
@@ -168,6 +175,7 @@ impl Cache {
         let before = self.runs.iter().position(|run| run.until == from);
         let mut run = before.map_or_else(|| Run::new(from), |index| self.runs.remove(index));
         let count = run.extend(pieces, aborted)?;
+        self.offset_bytes = run.offset_bytes();
         self.runs.truncate(RUNS - 1);
         self.runs.insert(0, run);
         Some(count)
@@ -186,6 +194,11 @@ impl Cache {
     /// Bytes of memory, about.
     pub(super) fn bytes(&self) -> u64 {
         self.all().map(Run::bytes).sum()
+    }
+
+    /// The mean bytes of an offset in the run that was read last; 0 before any read.
+    pub(super) fn offset_bytes(&self) -> u64 {
+        self.offset_bytes
     }
 
     /// The main runs, the last used first, and then those for retries.
@@ -207,6 +220,7 @@ impl Cache {
     ) -> Option<u64> {
         let mut run = Run::new(from);
         let count = run.extend(pieces, aborted)?;
+        self.offset_bytes = run.offset_bytes();
         self.retries.push(run);
         Some(count)
     }
@@ -246,6 +260,7 @@ mod tests {
             let (mut cache, aborted) = (Cache::default(), vec![(ProducerId(1), Offset(0))]);
             let pieces = all.chunks(size).map(Bytes::copy_from_slice).collect();
             assert_eq!(cache.add(Offset(0), pieces, aborted), Some(4));
+            assert_eq!(cache.offset_bytes(), all.len().div_ceil(8) as u64);
             assert!(cache.find(Offset(8)).is_none());
             let run = cache.find(Offset(4)).expect("it knows the hole");
             let found = run.extents_from(Offset(0)).iter().map(|one| (one.first.0, one.is_aborted));

@@ -43,8 +43,8 @@ pub(super) enum Supply {
 pub(super) enum Lane {
     /// The next records in the order of the log, and dead letters.
     Main,
-    /// Records whose back-off has ended. For an isolated one, only its batch is read.
-    Retry { is_isolated: bool },
+    /// Records whose back-off has ended. The read takes only the bytes that they need.
+    Retry { max_bytes: u32 },
 }
 
 /// A read in flight.
@@ -123,11 +123,10 @@ impl Delivery {
         *reads.in_flight(lane) = true;
         self.reads_in_flight += 1;
         let is_full = self.counts.cached_bytes > CACHE_BYTES;
+        let most = if is_full { SMALL_READ_BYTES } else { READ_BYTES };
         let max_bytes = match lane {
-            // A read has its first batch whole.
-            Lane::Retry { is_isolated: true } => 1,
-            _ if is_full => SMALL_READ_BYTES,
-            _ => READ_BYTES,
+            Lane::Main => most,
+            Lane::Retry { max_bytes } => max_bytes.min(most),
         };
         let (partition, epoch) = (queue.key.partition, Some(queue.leader_epoch));
         let (offset, log_start) = (offset.min(readable), Offset::ZERO);

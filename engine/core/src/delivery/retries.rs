@@ -8,16 +8,31 @@ use crate::delivery::queue::QueueId;
 use crate::delivery::reads::{Lane, Supply};
 use crate::id::Offset;
 use crate::io::context::Context;
-use crate::share::partition::SharePartition;
+use crate::limits::POINT_SPACING;
 
-/// More than one batch is read if so many of the next `NEAR` offsets are due.
-const DENSE: i64 = 4;
-const NEAR: i64 = 32;
+/// Bytes between two due records up to which one read takes both. A further read would first look
+/// through as many for its batch.
+const GAP_BYTES: u64 = POINT_SPACING;
 
-/// Whether so few records from this one on are due that a read should take only its batch.
-fn is_isolated(first: Offset, state: &SharePartition) -> bool {
-    let near = state.due_from(first).take_while(|(other, _)| other.0 - first.0 < NEAR);
-    near.map(|(first, end)| end.0 - first.0).sum::<i64>() < DENSE
+/// Due ranges that one read is planned for.
+const PLANNED: usize = 128;
+
+/// The bytes to read for the first of these due ranges and those near it, if an offset takes about
+/// `offset_bytes`. A read has its first batch whole, so 1 stands for that batch alone.
+fn bytes_to_read(mut due: impl Iterator<Item = (Offset, Offset)>, offset_bytes: u64) -> u32 {
+    let bytes = |from: Offset, to: Offset| to.0.abs_diff(from.0).saturating_mul(offset_bytes);
+    let Some((first, mut end)) = due.next() else { return 1 };
+    for (next, next_end) in due.take(PLANNED - 1) {
+        if bytes(end, next) > GAP_BYTES {
+            break;
+        }
+        end = next_end;
+    }
+    if end == first.plus(1) {
+        return 1;
+    }
+    // A read of a file ends at the last point of the index within its limit.
+    u32::try_from(bytes(first, end).saturating_add(POINT_SPACING)).unwrap_or(u32::MAX)
 }
 
 impl Delivery {
@@ -33,7 +48,7 @@ impl Delivery {
         if has_room { supply } else { Supply::Dry }
     }
 
-    /// Drops the batches that have served, and reads that of the first due record without one.
+    /// Drops the batches that have served, and reads from the first due record without one.
     pub(super) fn read_retries(&mut self, id: QueueId, cx: &mut Context<'_>) -> Supply {
         let queue = self.queues.get_mut(&id).expect("the share-partition is in memory");
         let Some(state) = queue.state.as_ref().filter(|_| queue.config.backoff.is_some()) else {
@@ -50,12 +65,38 @@ impl Delivery {
         let may_read = queue.reads.retries_ahead > 0 && queue.cache.takes_retries();
         let read = match missing.filter(|_| may_read) {
             Some(first) => {
-                let lane = Lane::Retry { is_isolated: is_isolated(first, state) };
-                queue.reads.retries_ahead -= usize::from(!*queue.reads.in_flight(lane));
-                self.read_in(lane, id, first, cx)
+                let mut max_bytes = 1;
+                if !queue.reads.is_retry_in_flight {
+                    max_bytes = bytes_to_read(state.due_from(first), queue.cache.offset_bytes());
+                    queue.reads.retries_ahead -= 1;
+                }
+                self.read_in(Lane::Retry { max_bytes }, id, first, cx)
             }
             None => Supply::Dry,
         };
         if is_cached { Supply::Cached } else { read }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_read_takes_the_due_records_that_are_near_each_other() {
+        let and_more = |bytes: u32| bytes + (64 << 10);
+        let many = Vec::from_iter((0..1_000).map(|at| (2 * at, 2 * at + 1)));
+        for (due, offset_bytes, expected) in [
+            (vec![(7, 8)], 100, 1),
+            (vec![(7, 8), (900, 901)], 100, 1),
+            (vec![(7, 8), (900, 901)], 10, and_more(8_940)),
+            (vec![(0, 1), (100, 101), (200, 201), (900, 901)], 100, and_more(20_100)),
+            (vec![(0, 500)], 100, and_more(50_000)),
+            (many, 100, and_more(25_500)),
+            (vec![(0, i64::MAX)], 100, u32::MAX),
+        ] {
+            let ranges = due.iter().map(|&(first, end)| (Offset(first), Offset(end)));
+            assert_eq!(bytes_to_read(ranges, offset_bytes), expected, "{due:?}");
+        }
     }
 }
