@@ -1,7 +1,6 @@
 """A node with a console and many topics; Chromium; and the replay of the pages' polls."""
 
 import http.client
-import importlib
 import json
 import select
 import subprocess
@@ -16,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.cluster.admin import GROUP, ask, connect, require, until
+from tests.cluster.ports import free_port
 from tests.cluster.records import produce
 
 from .servers import HOST, TIMEOUT_S, Corelog
@@ -26,7 +26,7 @@ CREATED_AT_ONCE, FILL_CONNECTIONS = 1000, 8
 class Console(Corelog):
     def __init__(self, directory: Path, binary: Path) -> None:
         super().__init__(directory, binary, has_services=False)
-        self.console_port: int = importlib.import_module("broker").free_port()
+        self.console_port = free_port()
         self.url = f"http://{HOST}:{self.console_port}"
         self.settings["console.listener"] = f"{HOST}:{self.console_port}"
 

@@ -1,11 +1,11 @@
 """The report's loads of many partitions on one node: idle, restarted, and written at random."""
 
-import importlib
 import os
 import shutil
 import tempfile
 from pathlib import Path
 
+from tests.cluster.ports import free_port
 from tests.cluster.single import install_kafka
 
 from .common import OUT, ROOT
@@ -27,8 +27,8 @@ def restart(runner: Runner, system: str) -> Values:
     settings = runner.options.corelog_set if system == CORELOG else []
     os.environ |= {"BENCH_CORELOG": str(runner.binaries.get(system, "")),
                    "BENCH_SETTINGS": " ".join(settings)}
-    # The next port is free too, for Kafka's controller. The module has no type annotations.
-    port = importlib.import_module("broker").free_port()
+    # The next port is free too, for Kafka's controller.
+    port = free_port()
     script = ROOT / "bench/rivals" / (KAFKA if system == KAFKA else CORELOG) / "start"
     directory = Path(tempfile.mkdtemp(prefix=f"report-{system}-", dir=OUT))
     try:
