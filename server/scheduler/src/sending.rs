@@ -14,6 +14,7 @@ use crate::held::{self, Held, Unpacked, Waiting};
 use crate::partition::{LOOK_INTERVAL, Partition, Run};
 use crate::status::Outcome;
 
+const UNSTORED: &str = "its progress cannot be stored";
 /// The least time from one transaction's start to the next one's. Each takes several writes.
 const TRANSACTION_INTERVAL: Duration = Duration::from_millis(10);
 /// The same for a transaction that only stores a checkpoint.
@@ -75,6 +76,10 @@ async fn transact(
     checkpoint: &Checkpoint,
 ) -> Result<Outcome, Error> {
     let Partition { log, memory, .. } = run.partition;
+    let (topic, partition) = (log.topic.as_str(), log.partition);
+    let (offset, metadata) = (checkpoint.progress.low(), &checkpoint.to_string());
+    let commit = Commit { group: GROUP, topic, partition, offset, metadata };
+    producer.stage(commit).await.map_err(failed(UNSTORED))?;
     let mut outcome = Outcome { deleted: run.gone.take(), ..Outcome::default() };
     let mut records = Vec::with_capacity(taken.len());
     for waiting in taken {
@@ -90,10 +95,7 @@ async fn transact(
         }
     }
     produce(run, producer, records, &mut outcome).await?;
-    let (topic, partition) = (log.topic.as_str(), log.partition);
-    let (offset, metadata) = (checkpoint.progress.low(), &checkpoint.to_string());
-    let commit = Commit { group: GROUP, topic, partition, offset, metadata };
-    producer.commit(commit).await.map_err(failed("its progress cannot be stored"))?;
+    producer.commit().await.map_err(failed(UNSTORED))?;
     if outcome.deleted > 0 {
         tracing::warn!("{} waiting records of {log} were deleted unsent", outcome.deleted);
     }

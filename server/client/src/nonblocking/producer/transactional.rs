@@ -1,9 +1,9 @@
 //! Writes records and a group's offset in transactions.
 //!
-//! A transaction takes three round trips: Produce, TxnOffsetCommit and EndTxn. In their newest
-//! versions the first two add their partitions to the transaction, and the third gives the epoch of
-//! the next one, whose sequences begin at 0 (KIP-890). Brokers go by the version of each request,
-//! so this holds at any level of `transaction.version`, which only advises clients.
+//! A transaction takes two round trips: Produce beside TxnOffsetCommit, and then EndTxn. In their
+//! newest versions the first two add their partitions to the transaction, and the third gives the
+//! epoch of the next one, whose sequences begin at 0 (KIP-890). Brokers go by the version of each
+//! request, so this holds at any level of `transaction.version`, which only advises clients.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -47,6 +47,10 @@ pub struct Transactional {
     /// For the open transaction, or the next one.
     producer: (ProducerId, ProducerEpoch),
     topics: HashMap<String, Used>,
+    /// The offset of the open transaction, until it is sent.
+    staged: Option<TxnOffsetCommitRequest>,
+    /// Why that offset was not added.
+    offset_error: Option<Error>,
     /// Also set during a call, so that a call that is cancelled leaves it set.
     is_broken: bool,
 }
@@ -95,12 +99,40 @@ impl Client {
             id: id.into(),
             producer: (ProducerId(given.producer_id), ProducerEpoch(given.producer_epoch)),
             topics: HashMap::new(),
+            staged: None,
+            offset_error: None,
             is_broken: false,
         })
     }
 }
 
 impl Transactional {
+    /// Gives the transaction its offset, which is sent beside the next records, or by the commit.
+    pub async fn stage(&mut self, offset: Commit<'_>) -> Result<(), Error> {
+        self.enter()?;
+        let topic = self.topic(offset.topic, self.client.deadline()).await?;
+        let partition = TxnOffsetCommitRequestPartition {
+            partition_index: offset.partition,
+            committed_offset: offset.offset,
+            committed_leader_epoch: -1,
+            committed_metadata: Some(offset.metadata.into()),
+        };
+        self.staged = Some(TxnOffsetCommitRequest {
+            transactional_id: self.id.clone(),
+            group_id: offset.group.into(),
+            producer_id: self.producer.0.0,
+            producer_epoch: self.producer.1.0,
+            topics: vec![TxnOffsetCommitRequestTopic {
+                name: offset.topic.into(),
+                topic_id: topic.id,
+                partitions: vec![partition],
+            }],
+            ..Default::default()
+        });
+        self.is_broken = false;
+        Ok(())
+    }
+
     /// Writes in the open transaction, which it begins if need be. It never creates the topic, and
     /// keeps the order within a partition. `compress` means lz4.
     ///
@@ -117,20 +149,22 @@ impl Transactional {
     ) -> Result<Vec<Refused>, Error> {
         self.enter()?;
         let codec = if compress { Codec::Lz4 } else { Codec::None };
-        let refused = match records.is_empty() {
-            true => Vec::new(),
-            false => Box::pin(self.write(topic, records, codec)).await?,
-        };
+        let (client, staged) = (self.client.clone(), self.staged.take());
+        let offset = async { Ok(add_offset(&client, staged).await.err()) };
+        let both = Box::pin(async { tokio::try_join!(self.write(topic, records, codec), offset) });
+        let (refused, offset_error) = both.await?;
+        self.offset_error = self.offset_error.take().or(offset_error);
         self.is_broken = false;
         Ok(refused)
     }
 
-    /// Adds the offset to the transaction, which it begins if need be, and commits that. After an
-    /// error the transaction may still have been committed.
-    pub async fn commit(&mut self, offset: Commit<'_>) -> Result<(), Error> {
+    /// Commits the records and the staged offset. After an error the transaction may still have
+    /// been committed.
+    pub async fn commit(&mut self) -> Result<(), Error> {
         self.enter()?;
+        self.offset_error.take().map_or(Ok(()), Err)?;
         let deadline = self.client.deadline();
-        Box::pin(self.add_offset(offset, deadline)).await?;
+        Box::pin(add_offset(&self.client, self.staged.take())).await?;
         Box::pin(self.end(deadline)).await?;
         self.is_broken = false;
         Ok(())
@@ -150,6 +184,9 @@ impl Transactional {
         records: &[ProducerRecord],
         codec: Codec,
     ) -> Result<Vec<Refused>, Error> {
+        if records.is_empty() {
+            return Ok(Vec::new());
+        }
         let deadline = self.client.deadline();
         let mut topic = self.topic(name, deadline).await?;
         if lacks_partition(&topic, records) {
@@ -180,8 +217,7 @@ impl Transactional {
         delivery.into_refused()
     }
 
-    /// The topic, unless another one has taken its name: neither the records that were written nor
-    /// the caller's offsets would be those of the new one.
+    /// The topic, unless another one has taken its name since its first use.
     async fn topic(&mut self, name: &str, deadline: Instant) -> Result<Arc<Topic>, Error> {
         let topic = self.client.topic_until(name, deadline).await?;
         if !self.topics.contains_key(name) {
@@ -189,54 +225,12 @@ impl Transactional {
             let used = Used { id: topic.id, batches: Batches::transactional(self.producer), turn };
             self.topics.insert(name.to_owned(), used);
         }
-        if self.used(name).id != topic.id {
-            let text = format!("the topic `{}` was deleted and created again", Escaped(name));
-            return Err(Error::kafka(ErrorCode::UnknownTopicId, text));
-        }
+        require_same(name, self.used(name).id, &topic)?;
         Ok(topic)
     }
 
     fn used(&mut self, name: &str) -> &mut Used {
         self.topics.get_mut(name).expect("the topic was looked up")
-    }
-
-    async fn add_offset(&mut self, offset: Commit<'_>, deadline: Instant) -> Result<(), Error> {
-        fn code(response: &TxnOffsetCommitResponse) -> ErrorCode {
-            let only = response.topics.first().and_then(|topic| topic.partitions.first());
-            only.map_or(ErrorCode::UnknownServerError, |partition| partition.error_code)
-        }
-        let topic = self.topic(offset.topic, deadline).await?;
-        let partition = TxnOffsetCommitRequestPartition {
-            partition_index: offset.partition,
-            committed_offset: offset.offset,
-            committed_leader_epoch: -1,
-            committed_metadata: Some(offset.metadata.into()),
-        };
-        let request = TxnOffsetCommitRequest {
-            transactional_id: self.id.clone(),
-            group_id: offset.group.into(),
-            producer_id: self.producer.0.0,
-            producer_epoch: self.producer.1.0,
-            topics: vec![TxnOffsetCommitRequestTopic {
-                name: topic.wire_name(),
-                topic_id: topic.id,
-                partitions: vec![partition],
-            }],
-            ..Default::default()
-        };
-        let (key, mut backoff) = (Key::Group(offset.group), Backoff::until(deadline));
-        loop {
-            let result = self.client.ask_coordinator(key, &request, code, deadline).await;
-            match result {
-                // The topic is gone, or the coordinator has not yet learnt of it.
-                Err(error) if error.code() == Some(ErrorCode::UnknownTopicId) => {
-                    self.client.forget(offset.topic);
-                    self.topic(offset.topic, deadline).await?;
-                    backoff.retry(error).await?;
-                }
-                result => return result.map(drop),
-            }
-        }
     }
 
     /// The coordinator knows a repeated request by its epoch, and responds as to the first.
@@ -261,5 +255,36 @@ impl Transactional {
             used.batches = Batches::transactional(self.producer);
         }
         Ok(())
+    }
+}
+
+/// Neither the records that were written nor the caller's offsets would be those of a new topic.
+fn require_same(name: &str, id: Uuid, present: &Topic) -> Result<(), Error> {
+    if present.id != id {
+        let text = format!("the topic `{}` was deleted and created again", Escaped(name));
+        return Err(Error::kafka(ErrorCode::UnknownTopicId, text));
+    }
+    Ok(())
+}
+
+async fn add_offset(client: &Client, staged: Option<TxnOffsetCommitRequest>) -> Result<(), Error> {
+    fn code(response: &TxnOffsetCommitResponse) -> ErrorCode {
+        let only = response.topics.first().and_then(|topic| topic.partitions.first());
+        only.map_or(ErrorCode::UnknownServerError, |partition| partition.error_code)
+    }
+    let Some(request) = staged else { return Ok(()) };
+    let (topic, deadline) = (&request.topics[0], client.deadline());
+    let (key, mut backoff) = (Key::Group(&request.group_id), Backoff::until(deadline));
+    loop {
+        match client.ask_coordinator(key, &request, code, deadline).await {
+            // The topic is gone, or the coordinator has not yet learnt of it.
+            Err(error) if error.code() == Some(ErrorCode::UnknownTopicId) => {
+                client.forget(&topic.name);
+                let present = client.topic_until(&topic.name, deadline).await?;
+                require_same(&topic.name, topic.topic_id, &present)?;
+                backoff.retry(error).await?;
+            }
+            result => return result.map(drop),
+        }
     }
 }

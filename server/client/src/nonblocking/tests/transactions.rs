@@ -30,9 +30,15 @@ async fn transact(
     records: &[ProducerRecord],
     compress: bool,
 ) -> Result<Vec<Refused>, Error> {
+    producer.stage(at(7)).await?;
     let refused = producer.send("t", records, compress).await?;
-    producer.commit(at(7)).await?;
+    producer.commit().await?;
     Ok(refused)
+}
+
+async fn commit(producer: &mut Transactional, offset: i64) -> Result<(), Error> {
+    producer.stage(at(offset)).await?;
+    producer.commit().await
 }
 
 fn values(records: &[ProducerRecord]) -> Vec<Vec<u8>> {
@@ -61,7 +67,7 @@ async fn each_transaction_has_a_new_epoch_and_takes_three_requests() {
             let records = [record("a"), record("b")];
             assert!(transact(&mut producer, &records, compress).await.expect("sent").is_empty());
         }
-        producer.commit(at(9)).await.expect("an offset alone");
+        commit(&mut producer, 9).await.expect("an offset alone");
         client.committed("g", "t", 0).await.expect("read")
     });
     assert_eq!(task.await.expect("no panic"), Some((9, "progress".to_owned())));
@@ -159,10 +165,37 @@ async fn any_other_refusal_fails_the_transaction_for_good() {
         let mut producer = producer(&mock.client()).await;
         let error = producer.send("t", &[record("a")], false).await.expect_err("refused");
         assert_eq!(error.code(), codes.last().copied());
-        let error = producer.commit(at(1)).await.expect_err("broken");
+        let error = commit(&mut producer, 1).await.expect_err("broken");
         assert_eq!(error.code(), Some(ErrorCode::InvalidTxnState));
         assert_eq!(mock.count(ApiKey::EndTxn), 0);
     }
+}
+
+#[tokio::test]
+async fn the_offset_does_not_wait_for_the_records() {
+    let (mock, records) = (Mock::new(&[1]), [record("a")]);
+    let mut producer = producer(&mock.client()).await;
+    mock.script(ApiKey::Produce, Act::Hold);
+    tokio::select! {
+        _ = transact(&mut producer, &records, false) => panic!("the response is held"),
+        () = mock.await_count(ApiKey::TxnOffsetCommit, 1) => {}
+    }
+    assert_eq!(mock.count(ApiKey::EndTxn), 0);
+}
+
+#[tokio::test]
+async fn records_are_not_committed_without_their_offset() {
+    let mock = Mock::new(&[1]);
+    let mut producer = producer(&mock.client()).await;
+    mock.script(ApiKey::TxnOffsetCommit, Act::Refuse(ErrorCode::OffsetMetadataTooLarge));
+    producer.stage(at(1)).await.expect("staged");
+    for value in ["a", "b"] {
+        producer.send("t", &[record(value)], false).await.expect("sent");
+    }
+    let error = producer.commit().await.expect_err("no offset");
+    assert_eq!(error.code(), Some(ErrorCode::OffsetMetadataTooLarge));
+    producer.commit().await.expect_err("broken");
+    assert_eq!(mock.count(ApiKey::EndTxn), 0);
 }
 
 #[tokio::test]
@@ -184,12 +217,12 @@ async fn neither_a_cancelled_nor_a_fenced_producer_commits() {
         _ = cancelled.send("t", &records, false) => panic!("the response is held"),
         () = mock.await_count(ApiKey::Produce, 1) => {}
     }
-    cancelled.commit(at(1)).await.expect_err("cancelled");
+    commit(&mut cancelled, 1).await.expect_err("cancelled");
 
     let mut fenced = producer(&client).await;
     fenced.send("t", &records, false).await.expect("sent");
     let mut last = producer(&client).await;
-    let error = fenced.commit(at(1)).await.expect_err("fenced");
+    let error = commit(&mut fenced, 1).await.expect_err("fenced");
     assert_eq!(error.code(), Some(ErrorCode::InvalidProducerEpoch));
     transact(&mut last, &records, false).await.expect("committed");
     assert_eq!(mock.state().committed_values(0), values(&records));
@@ -230,7 +263,7 @@ async fn a_topic_that_is_missing_grown_or_replaced_is_noticed() {
         mock.state().new_topic_id = Some(Uuid([id; 16]));
         let result = match sends {
             true => producer.send("t", &records, false).await.map(drop),
-            false => producer.commit(at(8)).await,
+            false => commit(&mut producer, 8).await,
         };
         let text = result.expect_err("another topic").to_string();
         assert!(text.contains("created again"), "{text}");
@@ -247,9 +280,9 @@ async fn the_committed_offset_is_read_once_it_is_stable() {
     let mock = Mock::new(&[1]);
     let client = mock.client();
     let mut first = producer(&client).await;
-    first.commit(at(1)).await.expect("committed");
+    commit(&mut first, 1).await.expect("committed");
     mock.script(ApiKey::EndTxn, Act::Refuse(ErrorCode::UnknownServerError));
-    first.commit(at(2)).await.expect_err("left open");
+    commit(&mut first, 2).await.expect_err("left open");
     // The client still has the topic's old id.
     mock.state().new_topic_id = Some(Uuid([8; 16]));
     let abort = async {
