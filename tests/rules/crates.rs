@@ -148,6 +148,7 @@ const GRAPH: &[(&str, &[&str], &[&str])] = &[
             "corelog-config",
             "corelog-coordinator",
             "corelog-metadata",
+            "corelog-schedule",
             "corelog-security",
             "corelog-wire",
         ],

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use corelog_config::mirror::Mirror;
-use corelog_metadata::schedule::target_in;
 use serde::{Deserialize, Serialize};
 
 /// A mirror, and this node's part in it.
@@ -19,15 +18,6 @@ pub struct Assignment {
     pub topics: BTreeMap<String, MirroredTopic>,
     /// The topics that the mirror has sealed, each with `Seal::name`.
     pub sealed: BTreeMap<String, String>,
-}
-
-impl Assignment {
-    /// Whether the mirror writes this holding topic, but has sealed its target. What the source
-    /// sends then does not get here, so the copy has to keep it.
-    pub(crate) fn has_sealed_target(&self, topic: &str) -> bool {
-        let target = self.topics.get(topic).and_then(|topic| target_in(&topic.configs));
-        target.is_some_and(|target| self.sealed.contains_key(target))
-    }
 }
 
 /// A local topic that a mirror writes.

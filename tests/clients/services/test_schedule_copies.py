@@ -102,6 +102,23 @@ def test_a_promotion_needs_a_pause_and_repeats_nothing(site, is_full):
             await_jobs(copy, expected)
 
 
+def send_and_delete(east, west):
+    """The source sends a record that misses the target's copy, and deletes it."""
+    fill(east, "later", ["missed"])
+    eventually(lambda: committed(east, "jobs")[-1:], ["missed"], "the sent record")
+    await_copy(east, west, "later")
+    # The scheduler deletes in the same way. The second deletion shows when the first is due.
+    east.cli("topic", "delete-records", "later", "--before", "3")
+    east.cli("topic", "delete-records", "plain", "--before", "1")
+
+    def starts():
+        follow(east, west)
+        return log_starts(west, "plain")
+
+    eventually(starts, [1], "the deletion in an ordinary topic")
+    expect(log_starts(west, "later"), [0], "the start of the holding topic's copy")
+
+
 def test_what_the_source_sends_after_the_targets_failover_is_not_lost(site):
     with sites(site, "apart") as (east, west):
         prepare(east)
@@ -110,23 +127,42 @@ def test_what_the_source_sends_after_the_targets_failover_is_not_lost(site):
         await_progress(east, west)
         mirror(west, "failover m --topics=jobs")
         eventually(lambda: "target_sealed" in kinds(status(west)), True, "the note")
-        fill(east, "later", ["missed"])
-        await_jobs(east, ["sent", "missed"])
-        await_copy(east, west, "later")
-        # The scheduler deletes in the same way. The second deletion shows when the first is due.
-        east.cli("topic", "delete-records", "later", "--before", "3")
-        east.cli("topic", "delete-records", "plain", "--before", "1")
-
-        def starts():
-            follow(east, west)
-            return log_starts(west, "plain")
-
-        eventually(starts, [1], "the deletion in an ordinary topic")
-        expect(log_starts(west, "later"), [0], "the start of the holding topic's copy")
+        send_and_delete(east, west)
         east.kill()
         assert "schedule_paused" in kinds(mirror(west, "failover m"))
         pause(west, False)
         await_survivors(west, "sent", "missed")
+
+
+@QUICK_AND_FULL
+def test_what_the_source_sends_to_a_recreated_target_is_not_lost(site, is_full):
+    with sites(site, "recreated") as (east, west):
+        prepare(east)
+        topic(east, "plain", 1)
+        follow(east, west, "jobs", "later", "plain")
+        await_progress(east, west)
+        east.cli("topic", "delete", "jobs", "--yes")
+        topic(east, "jobs")
+        send_and_delete(east, west)
+        if is_full:
+            eventually(lambda: "deletion_held" in kinds(status(west)), True, "the note")
+        east.kill()
+        mirror(west, "failover m")
+        await_survivors(west, "sent", "missed")
+
+
+def test_a_copy_follows_the_deletions_that_its_progress_covers(site):
+    with sites(site, "trimmed") as (east, west):
+        prepare(east)
+        follow(east, west, "jobs", "later")
+        east.cli("topic", "alter", "later", "--config=delivery.grace.ms=1000",
+                 "--config=retention.ms=1", "--yes")
+
+        def starts():
+            follow(east, west)
+            return log_starts(west, "later")
+
+        eventually(starts, [1], "the deletion of the sent record")
 
 
 def test_a_copy_does_not_send_to_an_unrelated_local_topic(site):

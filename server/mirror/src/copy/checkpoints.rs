@@ -13,6 +13,7 @@ use corelog_wire::messages::offset_commit::{
 use corelog_wire::messages::offset_fetch::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics, OffsetFetchResponse,
 };
+use corelog_wire::text::Str;
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 
@@ -83,39 +84,49 @@ pub(super) async fn run(shared: Arc<Shared>) {
     }
 }
 
-async fn load(shared: &Shared, new: &[(Id, Place)]) {
+/// The metadata of a local group's offset in each partition, or why they cannot be read.
+pub(super) async fn metadata(
+    shared: &Shared,
+    group: &'static str,
+    places: &[(Id, Place)],
+) -> Vec<Result<Option<Str>, String>> {
     let topics = Some(by_topic(
-        new.iter().map(|(_, place)| (place, place.index)),
+        places.iter().map(|(_, place)| (place, place.index)),
         |name, topic_id, partition_indexes| OffsetFetchRequestTopics {
             name,
             topic_id,
             partition_indexes,
         },
     ));
-    let group = OffsetFetchRequestGroup { group_id: GROUP.into(), topics, ..Default::default() };
-    let request = OffsetFetchRequest { groups: vec![group], ..Default::default() };
+    let asked = OffsetFetchRequestGroup { group_id: group.into(), topics, ..Default::default() };
+    let request = OffsetFetchRequest { groups: vec![asked], ..Default::default() };
     let code = |response: &OffsetFetchResponse| {
         response.groups.first().map_or(UNANSWERED, |group| group.error_code)
     };
     let result =
-        shared.local.with_timeout(TIMEOUT).retrying(Target::Group(GROUP), &request, code).await;
+        shared.local.with_timeout(TIMEOUT).retrying(Target::Group(group), &request, code).await;
     let mut answers = HashMap::new();
     for topic in result.iter().flat_map(|all| &all.groups).flat_map(|group| &group.topics) {
         answers.extend(
             topic.partitions.iter().map(|one| ((topic.topic_id, one.partition_index), one)),
         );
     }
+    let text = |place: &Place| match (answers.get(&(place.topic_id, place.index)), &result) {
+        (Some(one), _) if one.error_code == ErrorCode::None => Ok(one.metadata.clone()),
+        (Some(one), _) => Err(one.error_code.name().to_owned()),
+        (None, Ok(response)) => Err(code(response).name().to_owned()),
+        (None, Err(error)) => Err(error.to_string()),
+    };
+    places.iter().map(|(_, place)| text(place)).collect()
+}
+
+async fn load(shared: &Shared, new: &[(Id, Place)]) {
+    let texts = metadata(shared, GROUP, new).await;
     let mut table = shared.table();
-    for (id, place) in new {
-        let text = match (answers.get(&(place.topic_id, place.index)), &result) {
-            (Some(one), _) if one.error_code == ErrorCode::None => Ok(one.metadata.as_deref()),
-            (Some(one), _) => Err(one.error_code.name().to_owned()),
-            (None, Ok(response)) => Err(code(response).name().to_owned()),
-            (None, Err(error)) => Err(error.to_string()),
-        };
+    for ((id, _), text) in new.iter().zip(texts) {
         table.update(*id, |slot, now| match text {
             Ok(text) => {
-                let stored = text.and_then(|text| serde_json::from_str::<Stored>(text).ok());
+                let stored = text.and_then(|text| serde_json::from_str::<Stored>(&text).ok());
                 let stored = stored.filter(|stored| stored.of == binding(slot));
                 slot.machine.load(stored.map(|stored| stored.checkpoint).unwrap_or_default());
             }

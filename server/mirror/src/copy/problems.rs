@@ -4,6 +4,7 @@ use std::fmt::Display;
 
 use corelog_client::escape::Escaped;
 use corelog_client::shell;
+use corelog_metadata::schedule;
 use corelog_wire::error_code::ErrorCode;
 
 use crate::batches::{HEAP_PER_BYTE, Malformed};
@@ -153,6 +154,20 @@ pub(super) fn refused(code: ErrorCode) -> Problem {
         ),
         code => unserved(code.name()),
     }
+}
+
+/// The note on a holding topic whose progress does not let the copy delete what the source has.
+pub(super) fn deletion_held(topic: &str) -> Problem {
+    let text = format!(
+        "the copy of holding topic `{topic}` grows: it keeps records that the source has deleted, \
+         since its progress here is missing or would send them again"
+    );
+    let remedy = format!(
+        "remedy any problem of its target or of group `{}`, or fail the topic over; records that \
+         were deleted by hand go after two grace periods",
+        schedule::GROUP
+    );
+    Problem::note("deletion_held", text, remedy)
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use corelog_client::nonblocking::{Broker, Client};
 use corelog_config::mirror::State;
 use corelog_metadata::mirror::{ADOPTED, SOURCE};
+use corelog_metadata::schedule::target_in;
 use corelog_security::clock::now_ms;
 use corelog_wire::text::Str;
 use corelog_wire::uuid::Uuid;
@@ -18,7 +19,7 @@ use super::lag::Millis;
 use super::pacer::Pacer;
 use super::partition::{Contact, GRACE, Partition};
 use super::place::{Id, Place};
-use super::problems::named;
+use super::problems::{deletion_held, named};
 use super::route::Route;
 use super::{compaction, repartition};
 use crate::assignment::Assignment;
@@ -241,14 +242,14 @@ impl Table {
             let origin = [SOURCE, ADOPTED].map(config);
             let allowance = compaction::allowance(&topic.configs);
             let is_purged = repartition::is_purged(&name, &topic.configs);
-            let keeps_deleted = work.has_sealed_target(&name);
+            let is_holding = target_in(&topic.configs).is_some();
             for (&index, &epoch) in &topic.led {
                 let id = former.remove(&(topic_id, index, origin.clone())).unwrap_or_else(|| {
                     self.add(Place { topic: name.clone(), topic_id, index, epoch }, origin.clone())
                 });
                 self.update(id, |slot, _| {
                     slot.machine.allow(allowance, is_purged);
-                    slot.machine.keep_deleted(keeps_deleted);
+                    slot.machine.set_holding(is_holding);
                     if std::mem::replace(&mut slot.local.epoch, epoch) != epoch {
                         slot.machine.compare_again();
                     }
@@ -315,10 +316,13 @@ impl Table {
             });
         }
         topics.values_mut().for_each(|topic| topic.led.sort_by_key(|one| one.partition));
+        let keeping = self.slots.values().filter(|slot| slot.machine.keeps_deleted(self.now));
+        let keeping = BTreeSet::from_iter(keeping.map(|slot| &*slot.local.topic));
+        let outages = distinct.into_values().map(|one| named(one, mirror, ""));
         NodeReport {
             topics,
             sealed: self.work.sealed.clone(),
-            problems: distinct.into_values().map(|one| named(one, mirror, "")).collect(),
+            problems: outages.chain(keeping.into_iter().map(deletion_held)).collect(),
             copied_bytes: self.copied_bytes,
             sync: None,
         }

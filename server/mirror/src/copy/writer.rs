@@ -8,6 +8,7 @@ use bytes::Bytes;
 use corelog_client::failure::refusal;
 use corelog_client::nonblocking::{Error, Target};
 use corelog_metadata::mirror::GROUP;
+use corelog_metadata::schedule;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::messages::delete_records::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
@@ -16,6 +17,7 @@ use corelog_wire::messages::produce::{
     PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData,
 };
 
+use super::checkpoints::metadata;
 use super::lag::Millis;
 use super::pacer::FETCH_BYTES;
 use super::place::{Id, Place, by_topic};
@@ -124,6 +126,7 @@ fn settle(table: &mut Table, appends: Vec<Append>, result: &Result<ProduceRespon
 pub(super) async fn trim(shared: Arc<Shared>) {
     loop {
         tokio::time::sleep(TRIM_INTERVAL).await;
+        Box::pin(cap(&shared)).await;
         if shared.table().slots.values().all(|slot| slot.machine.deleted_before().is_none()) {
             continue;
         }
@@ -142,6 +145,27 @@ pub(super) async fn trim(shared: Arc<Shared>) {
                         table.update(id, |slot, _| slot.machine.trimmed(one.low_watermark));
                     }
                 }
+            }
+        }
+    }
+}
+
+/// Gives the local progress to the partitions of holding topics that have something to delete.
+async fn cap(shared: &Shared) {
+    let wanting = Vec::from_iter(
+        shared
+            .table()
+            .slots
+            .iter()
+            .filter(|(_, slot)| slot.machine.wants_progress())
+            .map(|(id, slot)| (*id, slot.local.clone())),
+    );
+    for some in wanting.chunks(PARTITIONS_MAX) {
+        let texts = metadata(shared, schedule::GROUP, some).await;
+        let (mut table, now) = (shared.table(), shared.now());
+        for ((id, _), text) in some.iter().zip(texts) {
+            if let Some(slot) = table.slots.get_mut(id) {
+                slot.machine.cap(text.ok().flatten().as_deref(), now);
             }
         }
     }

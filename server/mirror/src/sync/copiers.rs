@@ -25,7 +25,8 @@ pub(super) async fn limits(context: &Context<'_>) -> Limits {
 }
 
 /// Deletes what the promoted copies have kept for offsets that were held back. Their groups get
-/// the exact offsets, and after the seal no copier deletes anything.
+/// the exact offsets, and after the seal no copier deletes anything. What a holding topic keeps
+/// for its progress is not reported, and is left to its scheduler.
 pub(super) async fn trim_promoted(context: &Context<'_>) {
     let each = context.local_cluster.brokers.iter().map(|broker| trim_at(context, broker));
     concurrently(Vec::from_iter(each)).await;

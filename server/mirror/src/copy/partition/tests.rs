@@ -66,6 +66,8 @@ struct World {
     now: Millis,
     /// How long the sync holds offsets back.
     hold: Millis,
+    /// The local progress of a holding topic.
+    progress: Option<&'static str>,
 }
 
 impl World {
@@ -110,6 +112,9 @@ impl World {
             self.machine.wake(self.now);
             if let Some(below) = self.machine.to_locate() {
                 self.locate(below);
+            }
+            if self.machine.wants_progress() {
+                self.machine.cap(self.progress, self.now);
             }
             let released = Some(self.now - self.hold);
             self.start = self.machine.trim(released, self.now).unwrap_or(self.start);
@@ -234,24 +239,37 @@ fn deleted_records_stay_for_a_while_if_offsets_are_held_back() {
 }
 
 #[test]
-fn a_copy_that_keeps_deleted_records_outlasts_every_wait() {
-    // The source before and after the copy begins to keep them.
-    for (before, after, hold, expected) in [
-        ("abc", "___d", 0, "0..4 Copying"),
-        ("_bc", "___d", 0, "1..4 Copying"),
-        ("_bc", "___d", HOUR, "0..4 Copying"),
+fn a_holding_topic_keeps_what_its_progress_would_send_again() {
+    // The last number of a progress is the offset to which a failover goes back.
+    for (progress, hold, start) in [
+        (None, 0, 0),
+        (Some("damaged"), 0, 0),
+        (Some("1;7 8 9 4 0;4;3;1;"), 0, 1),
+        (Some("1;7 8 9 4 0;4;3;1;"), HOUR, 1),
+        (Some("1;7 8 9 4 0;4;4;4;"), 0, 3),
     ] {
-        let mut world = World { hold, ..World::after("abc") };
-        world.follow(before, 5);
-        world.machine.keep_deleted(true);
-        world.follow(after, 910);
-        assert_eq!(world.outcome(), expected, "{before}, then {after}");
+        let mut world = World { hold, progress, ..World::after("abc") };
+        world.machine.set_holding(true);
+        world.follow("___d", 5);
+        assert!(!world.machine.keeps_deleted(world.now), "{progress:?}");
+        world.follow("___d", 910);
+        assert_eq!(world.outcome(), format!("{start}..4 Copying"), "{progress:?}");
         // A promotion would delete up to this offset.
-        assert!(world.report().deleted_before <= Some(world.start));
-        world.machine.keep_deleted(false);
-        world.follow(after, 910);
-        assert_eq!(world.outcome(), "3..4 Copying");
+        assert!(world.report().deleted_before <= Some(start), "{progress:?}");
+        assert_eq!(world.machine.keeps_deleted(world.now), start < 3, "{progress:?}");
+        world.progress = Some("1;7 8 9 4 0;4;4;4;");
+        world.follow("___d", 910);
+        assert_eq!(world.outcome(), "3..4 Copying", "{progress:?}");
+        assert!(!world.machine.keeps_deleted(world.now), "{progress:?}");
     }
+}
+
+#[test]
+fn the_first_copy_of_a_holding_topic_starts_where_the_source_does() {
+    let mut world = World::after("");
+    world.machine.set_holding(true);
+    world.follow("____e", 20);
+    assert_eq!(world.outcome(), "4..5 Copying");
 }
 
 #[test]
