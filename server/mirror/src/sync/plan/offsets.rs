@@ -20,6 +20,8 @@ pub(crate) struct Position {
 pub(crate) enum Obstacle {
     /// The copy ends before the source's offset.
     Capped { offset: i64, end: i64 },
+    /// The copy ends before records that a scheduler's progress counts as sent.
+    Overreaching { end: i64 },
     /// The copy is not compared yet, or its leader does not respond.
     Unverified,
     /// The source's offsets may name other records than the copy has.
@@ -94,6 +96,11 @@ impl Obstacle {
                 "group_capped",
                 format!("is at offset {offset} in {place}, but the copy ends at {end}"),
                 "wait for the copy; if the source has no such offset, reset the group there",
+            ),
+            Obstacle::Overreaching { end } => (
+                "group_capped",
+                format!("has sent records of {place} beyond the copy's end, {end}"),
+                "wait for the copy",
             ),
             Obstacle::Unverified => (
                 "group_pending",

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use corelog_client::shell;
 use corelog_metadata::schedule::{PAUSED, target_in};
+use corelog_schedule::Checkpoint;
 
 use super::configs::{Changes, DELIVERY, Described};
 use super::offsets::{Obstacle, Position};
@@ -71,10 +72,19 @@ pub(crate) fn before_target(topic: &str, target: &str) -> Problem {
     Problem::fault("target_behind", text, "name both topics in --topics")
 }
 
-/// A progress cannot be capped like an offset, since its metadata say what was sent.
+/// A progress cannot be capped like an offset, since its metadata say what was sent. It waits until
+/// the copy has all of that, since a failover gives the missing offsets to new records.
+///
+/// What the scheduler has only read may be missing, or a busy topic could hold a promotion of its
+/// target up for ever. A failover forgets that part, and the topic's promotion has all records.
 pub(crate) fn limit(progress: &Position, limit: Result<i64, Obstacle>) -> Result<i64, Obstacle> {
-    let (offset, end) = (progress.offset, limit?);
-    if offset > end { Err(Obstacle::Capped { offset, end }) } else { Ok(end) }
+    let end = limit?;
+    let overreaches = progress.metadata.parse::<Checkpoint>().is_ok_and(|whole| {
+        let mut cut = whole.clone();
+        cut.truncate(end);
+        cut.progress != whole.progress || cut.history != whole.history
+    });
+    if overreaches || progress.offset > end { Err(Obstacle::Overreaching { end }) } else { Ok(end) }
 }
 
 /// The progress of a copy outside a promotion. Its metadata change while its offset stays, so only
@@ -134,10 +144,23 @@ mod tests {
 
     #[test]
     fn a_progress_beyond_the_copy_is_not_committed() {
-        let (local, due) = (at(1, "old"), at(5, "new"));
-        for (end, expected) in [(5, Some(&due)), (4, None)] {
-            let (wanted, obstacle) = follow(&due, Some(&local), limit(&due, Ok(end)), false);
-            assert_eq!((wanted.as_ref(), obstacle.is_none()), (expected, expected.is_some()));
+        let local = at(1, "old");
+        // A checkpoint that has read up to offset 9, its offset, and the least end of the copy.
+        for (text, offset, least) in [
+            ("unreadable", 5, 5),
+            ("1;7 8 0 9 0;5;5;5; 5 4 4 70", 5, 5),
+            // A cursor covers later offsets, in the present progress or in an earlier one.
+            ("1;7 8 0 9 0;5 8 60 0;5;5; 5 4 2 70", 5, 8),
+            ("1;7 8 0 9 0;5;5;2 7 60 0; 5 4 2 70", 5, 7),
+            // The log ends in markers, which the copy has too.
+            ("1;7 8 0 9 0;9;5;5;", 9, 9),
+        ] {
+            assert_eq!(text.parse::<Checkpoint>().is_ok(), text != "unreadable", "{text}");
+            let due = at(offset, text);
+            let found = |end| follow(&due, Some(&local), limit(&due, Ok(end)), false);
+            assert_eq!(found(least), (Some(due.clone()), None), "{text}");
+            let end = least - 1;
+            assert_eq!(found(end), (None, Some(Obstacle::Overreaching { end })), "{text}");
         }
     }
 }
