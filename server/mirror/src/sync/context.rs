@@ -5,7 +5,7 @@ use std::sync::Mutex;
 
 use corelog_client::nonblocking::Broker;
 use corelog_metadata::mirror::ADOPTED;
-use corelog_metadata::schedule::target_in;
+use corelog_metadata::schedule::{self, target_in};
 use corelog_wire::messages::find_coordinator::FindCoordinatorRequest;
 use corelog_wire::text::Str;
 
@@ -13,6 +13,7 @@ use super::peer::{Peer, lock};
 use super::plan::baselines::Place;
 use super::plan::configs::Described;
 use super::plan::offsets::Key;
+use super::plan::schedules;
 use super::plan::topics::{Cluster, broker};
 use super::problems::Problems;
 use crate::assignment::Assignment;
@@ -54,6 +55,12 @@ impl Context<'_> {
         self.report(topic, problem);
     }
 
+    /// The same for a fault of a group's offsets in a topic.
+    pub(super) fn report_offsets(&self, group: &str, topic: &str, mut problem: Problem) {
+        problem.is_fault &= !self.promotes() || self.promotes_offsets(group, topic);
+        self.report(topic, problem);
+    }
+
     /// Reports a failure, and lets the round go on.
     pub(super) fn tolerate<T>(&self, subject: &str, result: Result<T, Problem>) -> Option<T> {
         result.map_err(|problem| self.report(subject, problem)).ok()
@@ -66,7 +73,12 @@ impl Context<'_> {
 
     /// Whether the round promotes the topic or its target.
     pub(super) fn promotes_schedule(&self, topic: &str) -> bool {
-        [Some(topic), self.target(topic)].into_iter().flatten().any(|it| self.promoted.contains(it))
+        self.promotes_offsets(schedule::GROUP, topic)
+    }
+
+    /// Whether the round's promotion needs the group's exact offsets in the topic.
+    pub(super) fn promotes_offsets(&self, group: &str, topic: &str) -> bool {
+        schedules::is_final(group, topic, self.target(topic), &self.promoted)
     }
 
     pub(super) fn place(&self, key: Key<'_>) -> Place {

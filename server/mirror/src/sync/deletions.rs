@@ -45,7 +45,7 @@ pub(super) async fn delete<'a>(
         keys.retain(|key| source.has_original(key.0, &context.work.topics[key.0]).is_ok());
         let obstacle = keys.iter().find_map(|key| Some((*key, limits.get(*key).err()?)));
         if let Some((key, obstacle)) = obstacle {
-            let is_fault = keys.iter().any(|key| context.promoted.contains(key.0));
+            let is_fault = keys.iter().any(|key| context.promotes_offsets(group, key.0));
             context.report(group, Problem { is_fault, ..obstacle.note(group, key) });
             continue;
         }
@@ -53,7 +53,7 @@ pub(super) async fn delete<'a>(
         for (&key, &code) in &refused {
             match has_members(code) {
                 true => context.report(group, Obstacle::Skipped.note(group, key)),
-                false => context.report_topic(key.0, uncommitted(at, group, code)),
+                false => context.report_offsets(group, key.0, uncommitted(at, group, code)),
             }
         }
         keys.retain(|key| !refused.contains_key(key));

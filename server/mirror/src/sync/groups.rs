@@ -213,7 +213,7 @@ impl<'a> Groups<'a> {
             for (&key, &code) in &offsets.errors {
                 match code {
                     ErrorCode::UnstableOffsetCommit => self.report(&group, key, Obstacle::Unstable),
-                    _ => self.context.report_topic(key.0, at.unread(&group, code)),
+                    _ => self.context.report_offsets(&group, key.0, at.unread(&group, code)),
                 }
             }
             originals.insert(group, offsets);
@@ -230,7 +230,7 @@ impl<'a> Groups<'a> {
     }
 
     fn report(&self, group: &str, key: Key<'_>, obstacle: Obstacle) {
-        let is_fault = self.context.promoted.contains(key.0);
+        let is_fault = self.context.promotes_offsets(group, key.0);
         self.context.report(group, Problem { is_fault, ..obstacle.note(group, key) });
     }
 
@@ -400,12 +400,12 @@ impl<'a> Groups<'a> {
                 let offset = |side: &Offsets<'a>| side.positions.get(&key).map(|it| it.offset);
                 obstacles.push((key, Obstacle::Skipped, offset(copy) < offset(original)));
             } else {
-                context.report_topic(key.0, uncommitted(at, group, code));
+                context.report_offsets(group, key.0, uncommitted(at, group, code));
             }
         }
         let mut reported = HashSet::new();
         for (key, obstacle, matters) in obstacles {
-            let is_fault = matters && context.promoted.contains(key.0);
+            let is_fault = matters && context.promotes_offsets(group, key.0);
             if reported.insert((discriminant(&obstacle), is_fault)) {
                 context.report(group, Problem { is_fault, ..obstacle.note(group, key) });
             }

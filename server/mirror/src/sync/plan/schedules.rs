@@ -1,9 +1,9 @@
 //! Which configs and which progress the copy of a holding topic gets, and when it may be promoted.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use corelog_client::shell;
-use corelog_metadata::schedule::{PAUSED, target_in};
+use corelog_metadata::schedule::{GROUP, PAUSED, target_in};
 use corelog_schedule::Checkpoint;
 
 use super::configs::{Changes, DELIVERY, Described};
@@ -72,6 +72,17 @@ pub(crate) fn before_target(topic: &str, target: &str) -> Problem {
     Problem::fault("target_behind", text, "name both topics in --topics")
 }
 
+/// Whether a promotion makes a group's offsets in a topic final. A progress also stands still once
+/// the topic's target is sealed.
+pub(crate) fn is_final(
+    group: &str,
+    topic: &str,
+    target: Option<&str>,
+    promoted: &BTreeSet<&str>,
+) -> bool {
+    promoted.contains(topic) || group == GROUP && target.is_some_and(|it| promoted.contains(it))
+}
+
 /// A progress cannot be capped like an offset, since its metadata say what was sent. It waits until
 /// the copy has all of that, since a failover gives the missing offsets to new records.
 ///
@@ -125,6 +136,20 @@ mod tests {
             let own = described(&expand(own)).values;
             let found = changes(&described(&expand(source)), &own, is_mirrored);
             assert_eq!(shown(&found), expand(expected), "{source}");
+        }
+    }
+
+    #[test]
+    fn the_promotion_of_a_target_makes_only_the_progress_final() {
+        for (group, promoted, expected) in [
+            (GROUP, "later", true),
+            (GROUP, "jobs", true),
+            (GROUP, "other", false),
+            ("g", "later", true),
+            ("g", "jobs", false),
+        ] {
+            let found = is_final(group, "later", Some("jobs"), &BTreeSet::from([promoted]));
+            assert_eq!(found, expected, "{group} {promoted}");
         }
     }
 
