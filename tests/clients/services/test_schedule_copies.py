@@ -112,7 +112,8 @@ def send_and_delete(east, west):
     east.cli("topic", "delete-records", "plain", "--before", "1")
 
     def starts():
-        follow(east, west)
+        # This runs a round, and fails if the target's copy has stopped.
+        west.attempt("mirror", "create", "m", f"--from={east.bootstrap}")
         return log_starts(west, "plain")
 
     eventually(starts, [1], "the deletion in an ordinary topic")
