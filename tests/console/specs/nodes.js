@@ -27,10 +27,10 @@ async function topic(...flags) {
   return name;
 }
 
-/** A topic of one replica whose six partitions avoid node 3, with this many records in each. */
-async function lopsided(records = []) {
+/** A topic of one replica whose partitions avoid node 3, with these records in the first six. */
+async function lopsided(records = [], partitions = 6) {
   await cli(["cluster", "drain", 3]);
-  const name = await topic("--partitions=6", "--replication-factor=1");
+  const name = await topic(`--partitions=${partitions}`, "--replication-factor=1");
   await cli(["cluster", "undrain", 3]);
   const into = (partition) => records.map((record) => ({ ...record, partition }));
   await produce(name, [0, 1, 2, 3, 4, 5].flatMap(into));
@@ -130,7 +130,8 @@ test.long("the preview of a drain names the partitions that a stop would lose", 
 });
 
 test.long("balance moves what its preview lists", async () => {
-  await lopsided();
+  // A balance begins at a tenth of the mean, and earlier tests have left their topics.
+  await lopsided([], 6 + Math.ceil((await statusOf(3)).replicas / 2));
   const before = await statusOf(3);
   const page = await open("/nodes");
   const dialog = await openAction(page, "Balance");
