@@ -219,6 +219,23 @@ def test_a_time_between_two_saves(site):
     expect(ranges(node, "earlier"), [[0, 5], [0, 0]], "the offsets, with the marker of an abort")
 
 
+def test_a_time_before_the_history_of_an_older_topic(site):
+    """The store does not know when this topic was created."""
+    interval = "remote.log.backup.interval.ms"
+    node = site.node("older-node", settings(site, "older") | BRISK | {interval: None}, False)
+    create(node, "orders")
+    node.kill()
+    node.change({interval: BRISK[interval]})
+    node.start()
+    eventually(lambda: "error" in planned(node, "orders", now()), False, "a time in the history")
+    (row,) = ask(node, "topic", "history", "orders")["topics"]
+    expect(row["created_ms"], None, "the creation")
+    for flags in ([], [f"--id={row['id']}"]):
+        error = refused(node, *RESTORE, "orders", "--as-of=2001-01-01", "--as=early", *flags)
+        has(error, "2001-01-01", "before the history, which begins at")
+    expect(names(node), ["orders"], "the topics after the refusals")
+
+
 def test_retention_waits_for_a_day(site):
     node, _ = start(site, "aged", {"log.retention.ms": -1})
     create(node, "aged")

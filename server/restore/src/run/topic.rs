@@ -216,7 +216,26 @@ async fn extents(cx: &Context, origin: &Restore, known: &Known, count: u32) -> R
         let why = format!("the history of {} has just expired, or been purged", known.name);
         return Err(Error::Refused(why));
     }
+    if known.created.is_none() && extents.iter().all(|one| one.log.end == Offset::ZERO) {
+        check_covered(cx, origin).await?;
+    }
     Ok(extents)
+}
+
+/// A topic without a known creation looks empty at all times before its first record, also at those
+/// at which it did not exist. So that result counts only within the cluster's history.
+async fn check_covered(cx: &Context, origin: &Restore) -> Result<()> {
+    let Some(asked) = origin.time.filter(|at| *at != origin.planned) else { return Ok(()) };
+    let begin = match survey::cluster(cx).await?.oldest_snapshot() {
+        Some(oldest) if oldest.taken <= asked => return Ok(()),
+        Some(oldest) => format!(", which begins at {}", time(oldest.taken)),
+        None => String::new(),
+    };
+    Err(Error::Refused(format!(
+        "{} is before the history{begin}; see `corelog topic history {}`",
+        time(asked),
+        origin.source_name
+    )))
 }
 
 /// The mistake may be a default of the cluster that is still set.
