@@ -41,6 +41,8 @@ pub(crate) struct Ledger {
     leaders: BTreeMap<LeaderEpoch, (BrokerId, Option<u32>)>,
     /// The last partition epoch with at least `min.insync.replicas` in sync.
     sufficient_epoch: i32,
+    /// The last partition epoch with a single replica.
+    sole_epoch: Option<i32>,
     written: BTreeMap<(LeaderEpoch, Offset), Written>,
     /// The batches below the highest high watermark, which is `end`.
     pub(crate) committed: Vec<Rc<Batch>>,
@@ -55,6 +57,9 @@ pub(crate) struct Ledger {
     compared_epoch: Option<LeaderEpoch>,
     /// The highest log start offset of a leader since then.
     leader_start: Offset,
+    /// The batches that a held leader has committed as the only replica, while the history was not
+    /// yet known. No client has seen that, so their loss excuses nothing.
+    held_commits: BTreeSet<(LeaderEpoch, Offset)>,
     /// The batches that were committed, and that a later leader lacked.
     pub(crate) lost: Vec<Rc<Batch>>,
     /// For each leader since the first such election: the first offset that it had lost or lacked.
@@ -82,6 +87,7 @@ impl Ledger {
         Ledger {
             leaders: [(state.leader_epoch, (state.leader, None))].into(),
             sufficient_epoch: if is_sufficient { state.epoch } else { -1 },
+            sole_epoch: (state.replicas.len() == 1).then_some(state.epoch),
             topic,
             state,
             replicas,
@@ -93,6 +99,7 @@ impl Ledger {
             unclean_epoch: None,
             compared_epoch: None,
             leader_start: Offset::ZERO,
+            held_commits: BTreeSet::new(),
             lost: Vec::new(),
             lost_from: Vec::new(),
             skipped: Vec::new(),
@@ -131,6 +138,9 @@ impl Ledger {
         });
         if state.isr.len() >= self.topic.min_isr_of(state) {
             self.sufficient_epoch = state.epoch;
+        }
+        if state.replicas.len() == 1 {
+            self.sole_epoch = Some(state.epoch);
         }
         self.leaders.entry(state.leader_epoch).or_insert((state.leader, None));
         self.state = state.clone();
@@ -293,6 +303,9 @@ impl Ledger {
             }
         }
         if !self.follow_history(broker, old, is_restarted) {
+            if matches!(role, Role::Held { .. }) && self.sole_epoch >= Some(partition_epoch) {
+                self.note_held_commits(broker, old.high_watermark..high);
+            }
             let is_leader = role.led_epoch().is_some();
             return if is_leader { Ok(()) } else { self.check_former_watermark(broker) };
         }

@@ -149,8 +149,9 @@ impl Ledger {
     pub(super) fn check_former_watermark(&self, id: BrokerId) -> Step<()> {
         let replica = &self.replicas[&id];
         let Some(batch) = replica.last_below(replica.view.high_watermark) else { return Ok(()) };
+        let is_held_commit = self.held_commits.contains(&batch.id());
         let is_known = self.has(batch)
-            || Excuse::FormerHistory.covers(self.was_committed(batch))
+            || Excuse::FormerHistory.covers(self.was_committed(batch) || is_held_commit)
             || self.is_unconfirmed(batch);
         ensure!(is_known, "K4: {:?} is below the high watermark, uncommitted", batch.header);
         Ok(())
@@ -184,6 +185,14 @@ impl Ledger {
                 self.lost.push(batch);
             }
         }
+    }
+
+    /// A held leader without other replicas commits what is durable, and keeps that high watermark
+    /// if it loses its role before its release.
+    pub(super) fn note_held_commits(&mut self, leader: BrokerId, offsets: Range<Offset>) {
+        let all = self.replicas[&leader].batches.iter();
+        let passed = all.filter(|batch| offsets.contains(&batch.base()));
+        self.held_commits.extend(passed.map(|batch| batch.id()));
     }
 
     pub(super) fn set_fate(&mut self, batch: &Batch, fate: Fate) {
