@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use corelog_client::nonblocking::Dedicated;
 use corelog_security::clock::now_ms;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::error::Error;
 use crate::log::Read;
@@ -15,6 +15,9 @@ use crate::status::Reader;
 const FETCH_BYTES: usize = 512 << 10;
 /// After a read that has brought nothing, and while no new record may be read.
 const PAUSE: Duration = Duration::from_millis(10);
+/// The least time between two reads at the end of the log, which would otherwise take one request
+/// for each batch that arrives.
+const READ_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Reads new records.
 pub(crate) async fn follow(run: &Run<'_>) -> Result<Infallible, Error> {
@@ -25,7 +28,7 @@ pub(crate) async fn follow(run: &Run<'_>) -> Result<Infallible, Error> {
             sleep(PAUSE).await;
             continue;
         };
-        let wait = backlog_end.map_or(Duration::ZERO, |_| LOOK_INTERVAL);
+        let (began, wait) = (Instant::now(), backlog_end.map_or(Duration::ZERO, |_| LOOK_INTERVAL));
         let Some(read) = read(run, &mut connection, (Reader::New, from), wait).await? else {
             run.has_read_backlog.set(true);
             continue;
@@ -36,6 +39,7 @@ pub(crate) async fn follow(run: &Run<'_>) -> Result<Infallible, Error> {
         }
         if tail >= Some(stable) {
             run.partition.status.borrow_mut().read_to_end(read.open_transaction(), Instant::now());
+            sleep_until(began + READ_INTERVAL).await;
         }
     }
 }
