@@ -21,6 +21,7 @@ from .loads import RECORD_BYTES
 HOLDING, TARGET = "holding", "target"
 # So long without a further record means that none follows.
 QUIET_S = 1
+LINGER_MS = 20
 # From a record's number to its due time, in milliseconds since the epoch.
 Due = Callable[[int], int]
 
@@ -45,7 +46,8 @@ def create(nodes: Sequence[Node], count: int) -> None:
             until(partial(require_led, node, topic))
 
 
-def write(address: str, topic: str, numbers: Iterable[int], due: Due, linger_ms: int = 20) -> None:
+def write(address: str, topic: str, numbers: Iterable[int], due: Due,
+          linger_ms: int = LINGER_MS) -> None:
     """Each record has its number as its key."""
     value, failures = bytes(RECORD_BYTES), []
     producer = Producer({
@@ -136,7 +138,8 @@ def lateness(reader: Reader, topic: str, ahead_ms: int, seconds: int) -> list[fl
     numbers = reader.next_numbers((seconds + 1) * RATE)
     with reader.opened() as consumer, ThreadPoolExecutor(1) as pool:
         start_ms = int(now_ms()) + 1000 + ahead_ms
-        writing = pool.submit(write, reader.address, topic, paced(), due, linger_ms=0)
+        linger_ms = min(ahead_ms, LINGER_MS)
+        writing = pool.submit(write, reader.address, topic, paced(), due, linger_ms)
         try:
             receipts = reader.receive(consumer, numbers, due)
         finally:
