@@ -121,7 +121,7 @@ def test_the_manifest_of_an_earlier_release_is_updated_and_adopted(cluster):
         earlier = earlier.replace("image: corelog", f"image: corelog:{EARLIER}")
         site.kubectl("apply", "--filename=-", input=earlier)
         cluster_id = site.settle()["cluster_id"]
-        assert "0.2.0" in site.corelog("--version")
+        assert "0.3.0" in site.corelog("--version")
 
         def claims():
             return {one["metadata"]["uid"] for one in site.get("persistentvolumeclaims")["items"]}
@@ -130,7 +130,7 @@ def test_the_manifest_of_an_earlier_release_is_updated_and_adopted(cluster):
         with site.ledger() as ledger:
             site.kubectl("apply", "--filename", MANIFEST)
             assert site.settle()["cluster_id"] == cluster_id
-            assert "0.2.0" not in site.corelog("--version")
+            assert "0.3.0" not in site.corelog("--version")
             pods, site.values = site.uids(), {}
             site.deploy("--take-ownership", *site.force())
             site.deploy(*site.force(), nodes=4)

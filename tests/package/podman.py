@@ -32,8 +32,8 @@ OUTER_NETWORK = Path("/run/outer-network")
 CLONE_FS, CLONE_NEWNS, CLONE_NEWCGROUP = 0x200, 0x2_0000, 0x0200_0000
 CLONE_NEWIPC, CLONE_NEWNET = 0x0800_0000, 0x4000_0000
 LIBC = ctypes.CDLL(None, use_errno=True)
-# The release from which the soak upgrades.
-EARLIER = "0dccbc55"
+# The last release, from which the soak upgrades.
+EARLIER = "b83c5c66"
 DEADLINE = 600
 # Podman's defaults may exceed the machine's. A container with a `--ulimit` must repeat these.
 LIMITS = ["nofile={0}:{0}".format(resource.getrlimit(resource.RLIMIT_NOFILE)[1]), "nproc=4096:4096"]
