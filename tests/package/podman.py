@@ -35,6 +35,8 @@ LIBC = ctypes.CDLL(None, use_errno=True)
 # The last release, from which the soak upgrades.
 EARLIER = "b83c5c66"
 DEADLINE = 600
+# On a busy machine, the containers together get the CPU time of this many processes.
+PROCESSES = 6
 # Podman's defaults may exceed the machine's. A container with a `--ulimit` must repeat these.
 LIMITS = ["nofile={0}:{0}".format(resource.getrlimit(resource.RLIMIT_NOFILE)[1]), "nproc=4096:4096"]
 ULIMITS = [f"--ulimit={limit}" for limit in LIMITS]
@@ -218,6 +220,10 @@ def nest_cgroups():
         for name in "cpuset.cpus", "cpuset.mems":
             if (parent / name).exists():
                 (group / name).write_text((parent / name).read_text())
+        # The scheduler weighs a group as one process, which would starve a cluster in it.
+        for weighed in (group, group / "libpod_parent") if (parent / "cpu.shares").exists() else ():
+            weighed.mkdir(exist_ok=True)
+            (weighed / "cpu.shares").write_text(str(PROCESSES * 1024))
         (group / "cgroup.procs").write_text("0")
     links = {path: path.readlink() for path in CGROUPS.iterdir() if path.is_symlink()}
     unshare(CLONE_NEWCGROUP)
