@@ -16,7 +16,8 @@ use crate::runtime::oneshot::{Receiver, Sender, channel};
 /// lookup in progress serves further requests.
 const REFRESH_MS: u64 = 60_000;
 
-/// The first of these for a name that has no result yet.
+/// The same for a name that has no result yet. A lookup from before a name existed may wait a
+/// minute for an unreachable name server, while a new one would succeed at once.
 const RETRY_MS: u64 = 5_000;
 
 /// Milliseconds after its last lookup at which a name is forgotten.
@@ -50,10 +51,18 @@ struct Name {
     known: Option<Vec<SocketAddr>>,
     /// The start of the latest lookup.
     started: Instant,
+    /// The start of the latest lookup that has ended. The results of earlier ones are outdated.
+    answered: Instant,
     /// Present during a lookup. Requests share it, so threads do not pile up.
     waiters: Option<Vec<Sender<Found>>>,
     /// Whether the log says that `known` is in use.
     is_stale: bool,
+}
+
+impl Name {
+    fn is_due(&self, now: Instant) -> bool {
+        now.ms_since(self.started) >= if self.known.is_none() { RETRY_MS } else { REFRESH_MS }
+    }
 }
 
 /// The names of the peers.
@@ -83,7 +92,7 @@ impl Resolver {
         }
         let mut names = self.names();
         let name = names.entry(host.clone()).or_default();
-        let starts = name.waiters.is_none() || now.ms_since(name.started) >= REFRESH_MS;
+        let starts = name.waiters.is_none() || name.is_due(now);
         if starts {
             name.started = now;
         }
@@ -93,7 +102,7 @@ impl Resolver {
         let lookup = Lookup { started: name.started, known: name.known.clone(), result };
         drop(names);
         if starts {
-            self.start(host);
+            self.start(host, now);
         }
         lookup
     }
@@ -102,10 +111,7 @@ impl Resolver {
     pub(super) fn refresh(self: &Arc<Self>, mut hosts: Vec<Arc<str>>, now: Instant) {
         let mut names = self.names();
         names.retain(|_, name| now.ms_since(name.started) < FORGET_MS);
-        let is_due = |name: &Name| {
-            let lacks_result = name.known.is_none() && name.waiters.is_none();
-            now.ms_since(name.started) >= if lacks_result { RETRY_MS } else { REFRESH_MS }
-        };
+        let is_due = |name: &Name| name.is_due(now);
         hosts.retain(|host| host.parse::<IpAddr>().is_err() && names.get(host).is_none_or(is_due));
         hosts.sort_by_cached_key(|host| (names.get(host).map(|name| name.started), host.clone()));
         hosts.dedup();
@@ -113,21 +119,25 @@ impl Resolver {
         hosts.iter().take(REFRESHES).for_each(|host| drop(self.resolve(host, now)));
     }
 
-    fn start(self: &Arc<Self>, host: &Arc<str>) {
+    fn start(self: &Arc<Self>, host: &Arc<str>, now: Instant) {
         let (resolver, name) = (self.clone(), host.clone());
-        let look_up = move || resolver.finish(&name, (resolver.look_up)(&name));
+        let look_up = move || resolver.finish(&name, now, (resolver.look_up)(&name));
         if let Err(error) = thread::Builder::new().name("corelog-resolve".into()).spawn(look_up) {
-            self.finish(host, Err(error));
+            self.finish(host, now, Err(error));
         }
     }
 
-    fn finish(&self, host: &Arc<str>, result: io::Result<Vec<SocketAddr>>) {
+    fn finish(&self, host: &Arc<str>, started: Instant, result: io::Result<Vec<SocketAddr>>) {
         let found = match result {
             Ok(all) if all.is_empty() => Err("it has no address".to_owned()),
             other => other.map_err(|error| error.to_string()),
         };
         let mut names = self.names();
         let name = names.entry(host.clone()).or_default();
+        if started < name.answered {
+            return;
+        }
+        name.answered = started;
         name.known = found.clone().ok().or(name.known.take());
         let is_stale = found.is_err() && name.known.is_some();
         let is_news = std::mem::replace(&mut name.is_stale, is_stale) != is_stale;
@@ -148,5 +158,39 @@ impl Resolver {
 
     fn names(&self) -> MutexGuard<'_, BTreeMap<Arc<str>, Name>> {
         self.names.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    use futures_lite::future::block_on;
+
+    use super::*;
+
+    #[test]
+    fn a_lookup_that_hangs_is_overtaken_and_its_failure_is_ignored() {
+        static IS_ASKED: AtomicBool = AtomicBool::new(false);
+        let resolver = Resolver::new(|_| {
+            if !IS_ASKED.swap(true, Ordering::SeqCst) {
+                loop {
+                    thread::park();
+                }
+            }
+            Ok(vec![([127, 0, 0, 1], 0).into()])
+        });
+        let (host, start) = (Arc::from("peer"), Instant(1));
+        let mut first = resolver.resolve(&host, start);
+        while !IS_ASKED.load(Ordering::SeqCst) {
+            thread::yield_now();
+        }
+        for (ms, started_ms) in [(RETRY_MS - 1, 0), (RETRY_MS, RETRY_MS)] {
+            let lookup = resolver.resolve(&host, start.plus_ms(ms));
+            assert_eq!(lookup.started, start.plus_ms(started_ms));
+        }
+        assert!(block_on(first.result()).is_ok());
+        resolver.finish(&host, start, Err(io::Error::other("timed out")));
+        assert!(!resolver.names()[&host].is_stale);
     }
 }
