@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use corelog_console::{CommandError, FailureKind};
+use corelog_core::metadata::name::is_internal;
 use corelog_wire::error_code::ErrorCode;
 use corelog_wire::text::Str;
 
@@ -34,10 +35,7 @@ pub(super) enum Failure {
     /// Why a replica cannot be verified.
     #[error("{0}")]
     Replica(String),
-    #[error(
-        "there is no topic `{0}`; create it with `{command}`",
-        command = shell::command("topic create", .0, "")
-    )]
+    #[error("there is no topic `{0}`; {remedy}", remedy = how_to_create(.0))]
     NoTopic(String),
     /// A failure of the client that the command line neither words differently nor creates.
     #[error(transparent)]
@@ -259,9 +257,25 @@ impl Fault for Failure {
     }
 }
 
+/// An internal topic that is created by hand lacks its partitions and its compaction.
+fn how_to_create(topic: &str) -> String {
+    if is_internal(topic) {
+        return "the brokers create it with the right settings at its first use".to_owned();
+    }
+    format!("create it with `{}`", shell::command("topic create", topic, ""))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn nobody_is_told_to_create_an_internal_topic() {
+        for (name, is_told) in [("t", true), ("__t", true), ("__transaction_state", false)] {
+            let text = Failure::NoTopic(name.to_owned()).to_string();
+            assert_eq!(text.contains("corelog topic create"), is_told, "{text}");
+        }
+    }
 
     #[test]
     fn refusals_have_the_brokers_words_or_ours() {

@@ -110,6 +110,7 @@ fn list(f: &mut fmt::Formatter<'_>, changes: &Changes, stops: &str) -> fmt::Resu
     changes.set.iter().try_for_each(|setting| write!(f, "\n{setting}"))?;
     changes.unset.iter().try_for_each(|name| match name.as_str() {
         TARGET => write!(f, "\n{name} is not set: scheduled delivery {stops}"),
+        _ if name.starts_with("delivery.") => write!(f, "\n{name} has its default"),
         _ => write!(f, "\n{name} is the broker's"),
     })
 }
