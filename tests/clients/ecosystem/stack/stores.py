@@ -66,7 +66,8 @@ class OpenSearch:
             checked(["chown", "--recursive", user, home])
         deployment.run(
             "opensearch", [home / "bin/opensearch"], user, OPENSEARCH_JAVA_HOME=prefix / "lib/jvm",
-            OPENSEARCH_TMPDIR=home / "logs", OPENSEARCH_JAVA_OPTS="-Xms512m -Xmx512m -XX:-UseG1GC")
+            OPENSEARCH_TMPDIR=home / "logs",
+            OPENSEARCH_JAVA_OPTS="-Xms512m -Xmx512m -XX:-UseG1GC -XX:+UseSerialGC")
 
     def rows(self):
         found = json.loads(http(f"{self.url}/orders/_search?size={self.MOST_ROWS}"))
