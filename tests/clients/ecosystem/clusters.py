@@ -1,7 +1,9 @@
 """A broker with a client that helps the tests."""
 
+from tests.clients.python.protocol import KafkaFailure
 from tests.clients.suite.clients import peers
 from tests.cluster import single
+from tests.cluster.admin import NotYet, until
 
 BOTH = {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions": 1,
         "group.initial.rebalance.delay.ms": 0, "log.cleaner.backoff.ms": 500,
@@ -9,6 +11,7 @@ BOTH = {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partitions
 KAFKA = {"broker.session.timeout.ms": 600_000, "log.cleaner.dedupe.buffer.size": 2 << 20,
          "transaction.abort.timed.out.transaction.cleanup.interval.ms": 1000}
 CORELOG = {"clamp.replication.factor": "false"}
+NOT_COORDINATOR = 16
 
 
 class Cluster:
@@ -41,3 +44,15 @@ class Cluster:
 
     def positions(self, group, topic, partitions):
         return self.helper.call("group_positions", group=group, topic=topic, partitions=partitions)
+
+    def await_coordinator(self, group, topic):
+        """Apache Kafka can name itself as the coordinator before it has become that."""
+        def ask():
+            try:
+                self.positions(group, topic, 1)
+            except KafkaFailure as failure:
+                if failure.code != NOT_COORDINATOR or self.broker.kind != "Apache Kafka":
+                    raise
+                raise NotYet(str(failure)) from failure
+
+        until(ask)

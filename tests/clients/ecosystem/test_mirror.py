@@ -59,7 +59,7 @@ class Flow:
         self.source.alter(name, retention_ms="123456789", max_message_bytes="500000")
         self.records = self.write(0)[TRIMMED:] + self.write(1)
         self.source.trim(name, TRIMMED)
-        source.positions(name, name, 2)  # waits for the coordinator
+        source.await_coordinator(name, name)
         self.source.call("group_alter", group=name,
                          offsets=[[name, partition, RECORDS, "", -1] for partition in (0, 1)])
 

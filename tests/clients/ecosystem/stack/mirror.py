@@ -16,7 +16,7 @@ COPY, GROUP = "kafka.orders", "billing"
 
 
 def commit(kafka, offsets):
-    kafka.positions(GROUP, "orders", len(offsets))  # waits for the coordinator
+    kafka.await_coordinator(GROUP, "orders")
     kafka.helper.call("group_alter", group=GROUP, offsets=[
         ["orders", index, offset, "", -1] for index, offset in enumerate(offsets)])
 
