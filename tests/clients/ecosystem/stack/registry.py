@@ -21,6 +21,8 @@ FIELDS = [{"name": "id", "type": "long"}, {"name": "customer", "type": "string"}
           {"name": "amount", "type": "long"}]
 # So that each step of the flow registers a schema.
 ORDERS_PER_VERSION = STEP // 2
+# By default the client asks for associations. Apicurio has none, and that request can hang.
+BY_TOPIC = {"subject.name.strategy.type": "TOPIC"}
 
 
 def extras(order):
@@ -54,14 +56,14 @@ class Registry:
         @functools.cache
         def serializer(*names):
             fields = [{"name": name, "type": "long", "default": 0} for name in names]
-            return self.avro.AvroSerializer(client, schema(fields))
+            return self.avro.AvroSerializer(client, schema(fields), conf=BY_TOPIC)
 
         return topics.writer(self.deployment.client("shop"),
                              lambda one: serializer(*extras(one))(one | extras(one), CONTEXT))
 
     def reader(self):
         """It has a client of its own, so it must fetch each schema from the registry."""
-        decode = self.avro.AvroDeserializer(self.client())
+        decode = self.avro.AvroDeserializer(self.client(), conf=BY_TOPIC)
         return topics.reader(
             self.deployment, "orders", lambda message: decode(message.value(), CONTEXT), "shop")
 
