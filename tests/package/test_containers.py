@@ -23,13 +23,18 @@ def image(dist, containers):
     podman.build("corelog", *dist.glob("*.tar.gz"))
 
 
+def overridden(file, **settings):
+    """The stack of a compose file, with these settings for each service."""
+    override = podman.scratch() / "override.yml"
+    override.write_text(json.dumps({"services": dict.fromkeys(Stack(file).services(), settings)}))
+    return Stack(file, override)
+
+
 @contextlib.contextmanager
 def foreign(name):
     """Only the image changes."""
-    file, override = CHECKOUT / f"tests/package/compose/{name}.yml", podman.scratch() / "image.yml"
-    image = {"image": "corelog", "pull_policy": "never"}
-    override.write_text(json.dumps({"services": dict.fromkeys(Stack(file).services(), image)}))
-    with Stack(file, override) as stack:
+    file = CHECKOUT / f"tests/package/compose/{name}.yml"
+    with overridden(file, image="corelog", pull_policy="never") as stack:
         stack.run("up", "--detach")
         yield stack.nodes()
 
@@ -81,7 +86,9 @@ def crash(node):
 
 @pytest.mark.parametrize("name", ["one-node", "three-nodes"])
 def test_compose_file_serves_every_port_and_keeps_its_records_through_a_kill(binary, name):
-    with Stack(CHECKOUT / f"packaging/compose/{name}.yml") as stack:
+    # On a busy machine a start may take as long as any other step of a test.
+    patient = {"start_period": f"{podman.DEADLINE}s"}
+    with overridden(CHECKOUT / f"packaging/compose/{name}.yml", healthcheck=patient) as stack:
         stack.up()
         nodes, names = stack.nodes(), stack.services()
         cluster, ports = cluster_of(*nodes), range(9092, 9092 + len(nodes))
