@@ -94,7 +94,8 @@ impl Resolver {
         let name = names.entry(host.clone()).or_default();
         let starts = name.waiters.is_none() || name.is_due(now);
         if starts {
-            name.started = now;
+            // Another shard may have read the clock later, and come here first.
+            name.started = now.max(name.started);
         }
         let waiters = name.waiters.get_or_insert_default();
         waiters.retain(Sender::is_wanted);
@@ -102,7 +103,7 @@ impl Resolver {
         let lookup = Lookup { started: name.started, known: name.known.clone(), result };
         drop(names);
         if starts {
-            self.start(host, now);
+            self.start(host, lookup.started);
         }
         lookup
     }
@@ -192,5 +193,7 @@ mod tests {
         assert!(block_on(first.result()).is_ok());
         resolver.finish(&host, start, Err(io::Error::other("timed out")));
         assert!(!resolver.names()[&host].is_stale);
+        let mut with_older_time = resolver.resolve(&host, start);
+        assert!(block_on(with_older_time.result()).is_ok());
     }
 }
